@@ -18,7 +18,7 @@ static binaryfunc plain_concat;
 static initproc plain_list_init;
 static vectorcallfunc plain_list;
 static PyCFunctionFast plain_fromkeys;
-static PyCFunctionFastWithKeywords plain_sorted;
+static PyCFunctionFastWithKeywords plain_sorted, plain_dumps;
 
 /* Install `listener`, which may be None, and return the previous one. */
 static PyObject *swap_set_listener(PyObject *listener) {
@@ -144,6 +144,20 @@ static PyObject *heard_sorted(PyObject *module, PyObject *const *args, Py_ssize_
     return given[0];
 }
 
+/* The pickler in C reads the tables of the sets inside a value. The one in Python iterates. */
+static PyObject *heard_dumps(PyObject *module, PyObject *const *args, Py_ssize_t count, PyObject *names) {
+    PyObject *data = plain_dumps(module, args, count, names);
+    if (!data || !set_listener || PyThreadState_Get()->tracing > listener_depth) return data;
+    const char *bytes = PyBytes_AS_STRING(data);
+    size_t size = PyBytes_GET_SIZE(data);
+    /* Protocol 4 has the opcodes EMPTY_SET and FROZENSET, and earlier ones name the class. */
+    int is_recent = size > 1 && bytes[0] == '\x80' && bytes[1] >= 4;
+    if (is_recent && !memchr(bytes, 0x8f, size) && !memchr(bytes, 0x91, size)) return data;
+    Py_SETREF(data, PyImport_ImportModuleAttrString("pickle", "_dumps"));
+    if (data) Py_SETREF(data, PyObject_Vectorcall(data, args, count, names));
+    return data;
+}
+
 /* Replace the C function of a method, if it has this calling convention. Return the old one. */
 static void *wrap_method(PyMethodDef *each, const char *name, int flags, void *wrapper) {
     while (each->ml_name && strcmp(each->ml_name, name)) each++;
@@ -181,9 +195,9 @@ static PyObject *plain_set_iterator(PyObject *set) {
 }
 
 /* Wrap all but the slots, for good. Return whether this Python has every expected function. */
-static int wrap_set_reads(PyMethodDef *sorted) {
+static int wrap_set_reads(PyMethodDef *sorted, PyMethodDef *dumps) {
     static int is_wrapped;
-    if (plain_iter || !sorted || !PyList_Type.tp_vectorcall) return is_wrapped;
+    if (plain_iter || !sorted || !dumps || !PyList_Type.tp_vectorcall) return is_wrapped;
     plain_iter = PySet_Type.tp_iter;
     plain_repr = PySet_Type.tp_repr;
     plain_concat = PyList_Type.tp_as_sequence->sq_inplace_concat;
@@ -192,6 +206,7 @@ static int wrap_set_reads(PyMethodDef *sorted) {
     PyList_Type.tp_vectorcall = heard_list;
     return is_wrapped =
         (plain_sorted = wrap_method(sorted, "sorted", METH_FASTCALL | METH_KEYWORDS, heard_sorted))
+        && (plain_dumps = wrap_method(dumps, "dumps", METH_FASTCALL | METH_KEYWORDS, heard_dumps))
         && (plain_pop = wrap_method(PySet_Type.tp_methods, "pop", METH_NOARGS, heard_pop))
         && (plain_extend = wrap_method(PyList_Type.tp_methods, "extend", METH_O, heard_extend))
         && (plain_fromkeys = wrap_method(PyDict_Type.tp_methods, "fromkeys", METH_FASTCALL, heard_fromkeys))

@@ -4,7 +4,7 @@ cdef extern from "set_reads.h":
     object swap_set_listener(object)
     object current_set_listener()
     object plain_set_iterator(object)
-    bint wrap_set_reads(MethodDefinition*)
+    bint wrap_set_reads(MethodDefinition*, MethodDefinition*)
     void wrap_slots(object)
 
 
@@ -22,12 +22,12 @@ def plain_iterator(members):
     return plain_set_iterator(members)
 
 
-def hear_set_reads(sort, list kinds not None):
+def hear_set_reads(sort, dumps, list kinds not None):
     """Wrap the functions that read a set's order, for good. Return whether all were found.
 
-    `sort` is `sorted`, and `kinds` has every existing class of sets or lists.
+    `sort` is `sorted`, and `dumps` is pickle's. `kinds` has every existing class of sets or lists.
     """
-    if not wrap_set_reads(method_definition(sort)):
+    if not wrap_set_reads(method_definition(sort), method_definition(dumps)):
         return False
     for kind in kinds:
         wrap_slots(<type?>kind)

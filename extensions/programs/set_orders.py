@@ -7,6 +7,7 @@ step, so those keep Python's order, and the verdict says so. `wait_orders.py` ha
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from math import factorial
@@ -26,11 +27,15 @@ from roamcheck.nodes.values.sets import SetIterator, has_one_order, place_of, us
 from .entropy.draws import MAX_COMBINATIONS, RUNNING
 from .runtime.frames import module_of
 from .runtime.task_orders import is_indifferent
+from .wait_orders import MAX_PERMUTED, order_text
 
 # The standard modules that show their caller the order of a set. Others, such as `re` and `enum`,
 # read sets only to fill their caches, so that a repeated step would make other choices.
-HELPERS = {"_weakrefset", "collections", "graphlib", "heapq", "json", "random", "statistics"}
-MAX_PERMUTED = 5  # the largest set whose orders fit into MAX_COMBINATIONS
+HELPERS = {"_weakrefset", "collections", "graphlib", "heapq", "json", "pickle", "statistics"}
+SOME_TASK_ORDERS = (
+    f"a set of over {MAX_PERMUTED} tasks in {{}} is tried in some orders only (each task first, and"
+    " each two both ways)"
+)
 
 
 @contextmanager
@@ -70,29 +75,35 @@ class StepOrders:
         members.sort(key=lambda member: repr(member) if is_atomic(member) else "")
         key = id(source), *map(id, members)
         if key not in self.orders:
-            ranks = self.choose(len(members), usage, read, frame)
+            ranks = self.choose(members, usage, read, frame)
             self.orders[key] = source, [members[rank] for rank in ranks]
         return SetIterator(source, self.orders[key][1], [])
 
-    def choose(self, size: int, usage: Usage, read: int, frame: FrameType) -> Sequence[int]:
-        """Choose a permutation of `range(size)`, and warn if some that may matter are left out."""
+    def choose(
+        self, members: list[Any], usage: Usage, read: int, frame: FrameType
+    ) -> Sequence[int]:
+        """Choose an order of the members' positions, and say if some that matter are left out."""
         draws: Any = RUNNING.draws
-        room = MAX_COMBINATIONS // draws.combinations
+        size = len(members)
+        room = max(MAX_COMBINATIONS // draws.combinations, 1)
         orders: list[Sequence[int]] = [sampled_order(size, number) for number in range(size + 1)]
-        # Each member is first in some sampled order. That suffices for `pop` and for an aggregate.
-        is_complete = usage is not Usage.UNKNOWN or read == Read.POP
+        is_complete = True
         if read == Read.POP:
-            del orders[1]
-        elif size <= 3 or (not is_complete and size <= MAX_PERMUTED and factorial(size) <= room):
+            del orders[1]  # each member is first in one of the rotations
+        elif size <= 3:
             orders = [*all_orders(size)]
-            is_complete = True
+        elif usage is not Usage.UNKNOWN:
+            pass  # the sample shows any effect of order on an aggregate or a broadcast
+        elif size > MAX_PERMUTED and all(map(asyncio.isfuture, members)):
+            draws.assume(SOME_TASK_ORDERS)  # as a program does that cancels `all_tasks()`
+        elif factorial(size) <= room:
+            orders = [*all_orders(size)]
+        else:
+            is_complete = False
         if not is_complete or len(orders) > room:
             [warning] = sample_warnings({place_of(frame)}, unsettled=set())
             self.effects.precision.warnings.setdefault(warning, warning)
-        by_text = {
-            f"set order {' '.join(str(n + 1) for n in each)}": each
-            for each in orders[: max(room, 1)]
-        }
+        by_text = {order_text(each): each for each in orders[:room]}
         return by_text[draws.choose([*by_text])]
 
 

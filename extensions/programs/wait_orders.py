@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import permutations
 from types import FrameType
 from typing import Any, override
@@ -120,8 +120,13 @@ def chosen_order(members: list[Any], user: FrameType) -> tuple[Any, ...]:
             "order of wait", CodedWarning(Code.SET_ORDER, warning)
         )
         return tuple(members)
-    by_text = {f"set order {' '.join(str(n + 1) for n in order)}": order for order in orders}
+    by_text = {order_text(order): order for order in orders}
     return tuple(members[position] for position in by_text[draws.choose([*by_text])])
+
+
+def order_text(positions: Iterable[int]) -> str:
+    """Return how a trace shows the choice of an order."""
+    return f"set order {' '.join(str(position + 1) for position in positions)}"
 
 
 async def wait(_node: object, *arguments: Any) -> tuple[set[Any], ...]:

@@ -21,7 +21,7 @@ class Journal:
 
 class Group(Node):
     def __init__(self):
-        self.members = set("abcde")
+        self.members = set("abcdefg")
         self.journal = Journal()
         self.log = logging.getLogger("own")
         self.sent = 0
@@ -38,10 +38,10 @@ class Member(Node):
         pass
 
 def network():
-    nodes = {{"group": Group(), "a": Member(), **{{name: Member() for name in "bcde"}}}}
+    nodes = {{"group": Group(), "a": Member(), **{{name: Member() for name in "bcdefg"}}}}
     return Network(nodes, moves=[Inject("group", "go")])
 """
-STORED_OR_BUILT = pytest.mark.parametrize("members", ["self.members", "set('abcde')"])
+STORED_OR_BUILT = pytest.mark.parametrize("members", ["self.members", "set('abcdefg')"])
 
 
 def warnings_of(use, members, folder):
@@ -73,7 +73,6 @@ def test_logged_set(use, members, tmp_path):
     [
         "self.journal.info(', '.join(s))",
         "for member in s: self.journal.info(member)",
-        "log.info(s.pop())",
         "log.info(self.journal.info(list(s)))",
     ],
 )
@@ -84,12 +83,12 @@ def test_order_that_is_also_kept(use, members, tmp_path):
 @pytest.mark.parametrize(("message", "count"), [("1", 0), ("self.sent", 1), ("self.numbered()", 1)])
 def test_broadcast_that_logs_and_counts(message, count, tmp_path):
     use = f"for to in s: log.debug(to); self.send(to, {message}); self.sent += 1"
-    assert len(warnings_of(use, "set('abcde')", tmp_path)) == count
+    assert len(warnings_of(use, "set('abcdefg')", tmp_path)) == count
 
 
 @pytest.mark.parametrize(
     ("members", "cure"),
-    [("self.members", "sorted(self.members)"), ("{None, 1, 2, 3, 4}", "[None, 1, 2, 3, 4]")],
+    [("self.members", "sorted(self.members)"), ("{None, *'abcdef'}", "[None, *'abcdef']")],
 )
 def test_both_cures_of_the_advice_work(members, cure, tmp_path):
     use = "self.order = [*s]"

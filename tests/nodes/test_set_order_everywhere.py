@@ -1,4 +1,4 @@
-"""In every kind of code, a use of a set's order is explored or located in a warning."""
+"""In every kind of code, a stored set is read in each order. `test_set_reads.py` has other sets."""
 
 import itertools
 import linecache
@@ -10,34 +10,10 @@ import pytest
 
 import roamcheck
 from roamcheck import ModelError
+from support import set_forms
 from support.tables import sample
 
-PRELUDE = """\
-import copy, functools, graphlib, json, logging, operator
-from itertools import chain, combinations, cycle
-from collections import Counter, defaultdict
-from dataclasses import dataclass, field, replace
-from typing import Any, NamedTuple
-from roamcheck import Change, Network, Node, Inject
-LOG = logging.getLogger(__name__)
-KINDS = frozenset("xyz")
-TABLE = {"x": 1, "y": 2, "z": 3}
-WEIGHTS = {"x": 1e308, "y": 1e308, "z": -1e308}
-ONES = {"x": 1, "y": True, "z": 0}
-PAIRS = {"x": (0, 0), "y": (1, None), "z": (1, 2)}
-PARTIAL = {"x": True}
-@dataclass(order=True, frozen=True)
-class Offer:
-    ballot: int
-    value: str = field(compare=False)
-OFFERS = {"x": Offer(1, "commit"), "y": Offer(1, "abort"), "z": Offer(0, "none")}
-class Box(NamedTuple):
-    items: Any
-    other: Any = ()
-CONFIG = Box({"x", "y"})
-def pair(): return {"x", "y"}
-def size(items): return len(items)
-"""
+PRELUDE = set_forms.PRELUDE + "from roamcheck import Change, Network, Node, Inject\n"
 # In each model, `compute` gets a stored set. `same` fails if two calls can give different results.
 MODELS = {
     "frozen node": """
@@ -102,110 +78,15 @@ def network():
     return Network(dict(a=Subject()), moves=[move], environment=frozenset(MEMBERS), always=[same])
 """,
 }
-EXPLORED = [
-    "return next(iter(s))",
-    "return next(iter(s - {'x'}))",
-    "return list(s)",
-    "return max(s, key=len)",
-    "return max(OFFERS[p] for p in s).value",
-    "return sorted([OFFERS[p] for p in s])[-1].value",
-    "return max(ONES[p] for p in s)",
-    "return max({ONES[p] for p in s})",
-    "return sum(1e308 if p != 'z' else -1e308 for p in s)",
-    "try: return any(PARTIAL[p] for p in s)\nexcept KeyError: return 'error'",
-    "try: return min(PAIRS[p] for p in s)\nexcept TypeError: return 'error'",
-    "seen = defaultdict(int)\nsum(seen[p] for p in s)\nreturn next(iter(seen))",
-    "seen = []\nany(seen.append(p) for p in s)\nreturn seen",
-    "for p in s:\n    if p != 'x': return f'{p}'",
-    "for p in s:\n    if p != 'x': continue\nreturn p",
-    "pairs = type(s)((0, p) for p in sorted(s))\nreturn dict(pairs)[0]",
-    "pairs = type(s)((p, 0) for p in sorted(s))\nx = dict(pairs)\nx['w'] = 1\nreturn [*x]",
-    "pairs = type(s)((p, 0) for p in sorted(s))\nx = dict(pairs)\nx = [*x]\nreturn x",
-    "return str(s)",
-    "return f'{s}'",
-    "return repr([s])",
-]
-# The last line is the one to name, or the one before a bare result, unless the orders are run.
-WARNED = [
+# The last line is the one to name.
+DOUBTED = [
     "return hash('key') % 64",
     "return sorted('ab', key=hash)",
-    "return next(iter({'x', 'y'}))",
-    "return list({p for p in s})",
-    "return set(s).pop()",
-    "return tuple(frozenset(s))",
-    "return [*({'w'} | KINDS)]",
-    "return [*(KINDS - {'x'})]",
-    "return [p for p in TABLE.keys() - {'x'}]",
-    "keys = TABLE.keys()\nreturn list(keys & KINDS)",
-    "return tuple(KINDS)",
-    "return tuple(CONFIG.items)",
-    "return [*pair()]",
-    "p, q = frozenset('ab'); return p",
-    "x = set()\nx.update('ab')\nreturn ''.join(x)",
-    "x = frozenset()\nfor p in 'ab': x |= {p}\nreturn list(x)",
-    "x = []\nif s: x = {1, 2}\nreturn list(x)",
-    "x = {1, 2}\ntry: x = TABLE['w']\nexcept KeyError: return list(x)",
-    "x = defaultdict(set)\nx[0].update('ab')\nreturn list(x[0])",
-    "x = defaultdict(lambda: set())\nx[0].update('ab')\nreturn list(x[0])",
-    "for k, v in {0: {1, 2}}.items(): return list(v)",
-    "for i, v in enumerate([{1, 2}]): return list(v)",
-    "return [list(v) for v in map(set, ['ab'])]",
-    "return list(Box({1, 2}).items)",
-    "return list(Box(0)._replace(other=set(s)).other)",
-    "match Box({1, 2}):\n    case Box(x): return list(x)",
-    "return list(functools.reduce(lambda a, b: a | b, [set('a'), set('b')]))",
-    "x = {}\nx.setdefault(0, set()).update('ab')\nreturn list(x[0])",
-    "return sorted([KINDS], key=list) == []",
-    "return any(map(lambda t: [*t][0] == 'x', [KINDS]))",
-    "x = []\ny = x\ny.append(set(s))\nreturn list(x[0])",
-    "def put(x): x.append(set(s))\nx = []\nput(x)\nreturn list(x[0])",
-    "n = 0\nfor p in KINDS: n += 1 if n else TABLE[p]\nreturn n",
-    "make = set\nreturn list(make('ab'))",
-    "def inner(): return set(s)\nreturn list(inner())",
-    "return [(p, 0) for p in KINDS][0]",
-    "return dict([(p, 0) for p in KINDS])",
-    "x = Counter()\nx.update(KINDS)",
-    "x = []\nx.extend(KINDS)",
-    "seen = []\nany(seen.append(p) for p in KINDS); return seen",
-    "return max(set('ab'), key=len)",
-    "return max(OFFERS[p] for p in set('xy'))",
-    "return sum(WEIGHTS[p] for p in KINDS)",
-    "return f'{set(s)}'",
-    "return str([set('ab')])",
-    "return json.dumps({0: KINDS}, default=list)",
-    "return list(graphlib.TopologicalSorter({0: set(s)}).static_order())",
-    "return list(chain.from_iterable([set(s)]))",
-    "return copy.deepcopy(list(KINDS))",
-    "return [('x', 'y', 'z')].count(tuple(KINDS))",
-    "return min(list(KINDS), ['y'])",
-    "return set(map(max, KINDS, 'azb'))",
-    "x = {}\nx[tuple(KINDS)] = 0; return x",
-    "for k in {frozenset(s): 0}: return list(k)",
-    "return list({0: set(s)}.popitem()[1])",
-    "x = dict.fromkeys('w')\nx.update((p, 0) for p in KINDS)",
-    "x = {}\nfor p in KINDS: x |= {0: p}\nreturn x",
-    "return list(TABLE.get(0, frozenset()) | {1, 2})",
-    "x = TABLE.get(0, set())\nx.add('a')\nx.add('b')\nreturn list(x)",
-    "return {q[0] for q in combinations(KINDS, 2)}",
-    "return sorted(q for q in combinations(KINDS, 2))",
-    "return all(p < q for p, q in combinations(KINDS, 2))",
-    "take = set(s).pop",
-    "return set.pop(set(s))",
-    "return next(frozenset.__iter__(s), None) if isinstance(s, frozenset) else set.pop(s.copy())",
-    "return list(set(s).__iter__())",
-    "return list(set[str](s))",
-    "def inner(t=set(s)): return list(t)\nreturn inner()",
-    "return list(Box(**{'items': set(s)}).items)",
-    "x = {}\nx.update(a=set(s))\nreturn list(x['a'])",
-    "return sorted({frozenset('x'), frozenset('y')})[0] == {'x'}",
-    "x = {p: 0 for p in KINDS}; return list(x)",
-    "x = list(KINDS); x.sort(key=len); return x",
-    "x = [p for p in KINDS]; return len(x), x[0]",
-    "x = [1, 2, 3, 4]\nfor i in {0, 1}: del x[i]\nreturn x",
-    "x = {frozenset(s)}\nif len(x) == 1: return list(x.pop())",
+    "return 'key'.__hash__()",
     "return type(s) in (set, frozenset)",
     "kind = s.__class__\nreturn kind is frozenset",
     "return {set: 1, frozenset: 2}.get(type(s))",
+    "return SIZES.get(type(s))",
 ]
 SETS = ["s", "set(s)", "KINDS", "s | {'w'}", "TABLE.keys() - s", "{p for p in s}", "pair()"]
 INNOCENT_USES = """\
@@ -246,7 +127,13 @@ result += [count, sorted({1: KINDS}.items(), key=lambda item: item[0])[0][0]]
 return result, list(Box(set(s), (1, 2)).other)"""
 # Each set has its own model, since the orders of all sets in one call multiply.
 INNOCENT = {each: f"t = {each}\n{INNOCENT_USES}" for each in SETS} | {"idioms": INNOCENT_IDIOMS}
-HAS_X = "def has_x(t):\n    for p in t:\n        if p == 'x': return True\n    return False\n"
+HAS_X = """
+SIZES = {set: 1, frozenset: 2}
+def has_x(t):
+    for p in t:
+        if p == 'x': return True
+    return False
+"""
 serials = itertools.count()
 every_kind = pytest.mark.parametrize("kind", MODELS)
 
@@ -274,7 +161,7 @@ def model(kind, body, members="xyz"):
     return f"{function(body)}{HAS_X}MEMBERS = {members!r}{MODELS[kind]}"
 
 
-@pytest.mark.parametrize("body", sample(EXPLORED, rows=50))
+@pytest.mark.parametrize("body", sample(set_forms.DIRECT_FORMS, rows=50))
 @pytest.mark.parametrize("kind", MODELS)
 def test_stored_set_is_explored_in_every_order(kind, body, check):
     if kind == "move":
@@ -285,20 +172,18 @@ def test_stored_set_is_explored_in_every_order(kind, body, check):
         assert result["same"].failed
 
 
-@pytest.mark.parametrize("body", sample(WARNED, rows=26))
+@pytest.mark.parametrize("body", sample(DOUBTED, rows=18))
 @pytest.mark.parametrize("kind", MODELS)
-def test_order_of_a_built_set_is_explored_or_located(kind, body, check):
+def test_a_hash_or_an_exact_type_is_located(kind, body, check):
     result, file = check(model(kind, body))
-    ends_with_result = body.endswith(("\nreturn n", "\nreturn x", "\nreturn inner()"))
-    line = len(function(body).splitlines()) - ends_with_result
-    is_explored = kind in ("frozen node", "class node", "message") and result["same"].failed
-    assert is_explored or f"{file}:{line}" in " ".join(result.warnings)
+    (warning,) = result.warnings
+    assert f"{file}:{len(function(body).splitlines())}" in warning
 
 
 @every_kind
 def test_set_with_too_many_orders_is_located(kind, check):
-    body = "return ''.join(s) == 'vxuzwy'"
-    result, file = check(model(kind, body, members="uvwxyz"))
+    body = "return ''.join(s) == 'vxtuzwy'"
+    result, file = check(model(kind, body, members="tuvwxyz"))
     (warning,) = result.warnings
     assert f"{file}:{len(function(body).splitlines())}, and only some of its orders" in warning
 
@@ -320,9 +205,7 @@ BROADCASTS = {
 
 @pytest.mark.parametrize("form", BROADCASTS)
 @pytest.mark.parametrize("is_watched", [False, True])
-def test_broadcast_to_a_constant_set_warns_only_if_an_unexplored_order_shows(
-    form, is_watched, check
-):
+def test_broadcast_to_a_constant_set_branches_only_if_its_order_shows(form, is_watched, check):
     header = "class A(Node)" if form.startswith("class") else "@dataclass(frozen=True)\nclass A"
     result, _ = check(f"""{PRELUDE}PEERS = frozenset("bc")
 {header}:
@@ -330,12 +213,13 @@ def test_broadcast_to_a_constant_set_warns_only_if_an_unexplored_order_shows(
         {BROADCASTS[form]}
 @dataclass(frozen=True)
 class B:
+    first: Any = None
     def receive(self, sender, message): return self
-    {"def sent(self, sender, to, message): return self" * is_watched}
-def network(): return Network(dict(a=A(), b=B(), c=B()))
+    {"def sent(self, _, to, message): return replace(self, first=self.first or to)" * is_watched}
+def b_first(b): return b.first != "c"
+def network(): return Network(dict(a=A(), b=B(), c=B()), always=[b_first])
 """)
-    is_skipped = is_watched and form == "class method"  # there the checker's own code iterates
-    assert ["only one of its orders" in text for text in result.warnings] == [True] * is_skipped
+    assert (result["b_first"].failed, [*result.warnings]) == (is_watched, [])
 
 
 @pytest.mark.parametrize(
@@ -347,14 +231,12 @@ def network(): return Network(dict(a=A(), b=B(), c=B()))
     ],
     ids=["constant", "rerun", "subclass"],
 )
-def test_stored_set_that_is_no_view_is_explored_or_located(node, check):
+def test_stored_set_that_is_no_view_is_explored(node, check):
     source = (
         f"{PRELUDE}{node}\n    def receive(self, sender, message): assert [*self.s][0] != 'x'\n"
     )
-    result, file = check(
-        f"{source}def network(): return Network(dict(a=A()), moves=[Inject('a', 0)])"
-    )
-    assert result.failure or f"{file}:{len(source.splitlines())}" in " ".join(result.warnings)
+    result, _ = check(f"{source}def network(): return Network(dict(a=A()), moves=[Inject('a', 0)])")
+    assert result.failure
 
 
 HANDLER = """
@@ -375,7 +257,7 @@ SHOWS_ORDER = [
     "self.send('b', list(set(names)))",
     "self.send('b', [p for p in KINDS])",
     "self.broadcast(['b'], tuple(KINDS))",
-    "self.table.update((p, 0) for p in KINDS)",
+    "self.table.update((p, 0) for p in KINDS); self.first = next(iter(self.table))",
     "self.groups[0].update(names); self.first = list(self.groups[0])",
     "self.given[0] |= set(names); self.first = list(self.given[0])",
     "self.join('x'); self.join('y'); self.first = self.groups[0].pop()",
@@ -400,12 +282,10 @@ HIDES_ORDER = [
 
 
 @pytest.mark.parametrize("body", sample(SHOWS_ORDER + HIDES_ORDER, rows=14))
-def test_class_node_branches_or_is_warned_only_if_an_order_may_show(body, check):
-    result, file = check(PRELUDE + HANDLER.format(body))
-    place = f"{file}:{len(PRELUDE.splitlines()) + 10}"
+def test_class_node_branches_only_if_an_order_shows(body, check):
+    result, _ = check(PRELUDE + HANDLER.format(body))
     is_explored = result.stats.quiescent > 2  # the start, and one end
-    assert all(place in text for text in result.warnings)
-    assert (is_explored or bool(result.warnings)) == (body in SHOWS_ORDER)
+    assert (is_explored, [*result.warnings]) == (body in SHOWS_ORDER, [])
 
 
 INDIRECT = """
@@ -440,7 +320,7 @@ def second(first, other): return list(other)
 )
 def test_set_is_followed_where_no_call_names_its_receiver(body, shows_order, check):
     result, _ = check(model("class node", body) + INDIRECT)
-    assert (result["same"].failed or "its orders" in " ".join(result.warnings)) == shows_order
+    assert (result["same"].failed, [*result.warnings]) == (shows_order, [])
 
 
 @pytest.mark.parametrize("iterator", ["cycle(peers)", "iter(peers)", "(p for p in peers)"])
@@ -484,3 +364,44 @@ def unique(net):
 """
     result, _ = check(source.replace("always=[same]", "always=[unique]"))
     assert (result.ok, [*result.warnings]) == (True, [])
+
+
+def test_two_nodes_that_a_property_asks_may_order_a_global_set_differently(check):
+    result, _ = check(f"""{PRELUDE}
+class A(Node):
+    def receive(self, sender, message): pass
+    def leader(self): return next(iter(KINDS))
+def agree(a, b): return a.leader() == b.leader()
+def steady(a): return a.leader() == a.leader()
+def network(): return Network(dict(a=A(), b=A()), moves=[Inject("a", 0)], always=[agree, steady])
+""")
+    assert (result["agree"].failed, result["steady"].status) == (True, "holds")
+
+
+def test_numbers_that_collide_in_a_property_are_a_doubt_only_if_their_order_decides(check):
+    source = model("property of class nodes", "return [*{0, 8}]")
+    result, _ = check(source)
+    assert (result.lenient["same"].status, result.warnings[0].code) == ("holds", "set-order")
+    assert check(source.replace("[*{0, 8}]", "len([*{0, 8}])"))[0].ok
+
+
+CONSTRUCTOR = """
+class A(Node):
+    def __init__(self): self.peers = {}
+    def receive(self, sender, message): self.done = True
+def network(): return Network({{n: A() for n in {!r}}}, moves=[Inject("a", 0)])
+"""
+
+
+def test_constructors_that_only_fill_a_dict_add_no_state(check):
+    ordered, _ = check(PRELUDE + CONSTRUCTOR.format("dict.fromkeys('xyz')", "abcde"))
+    result, _ = check(PRELUDE + CONSTRUCTOR.format("dict.fromkeys(KINDS)", "abcde"))
+    assert (result.ok, result.stats.states) == (True, ordered.stats.states)
+
+
+@pytest.mark.parametrize(
+    ("names", "starts", "is_doubted"), [("abc", 6**3, False), ("abcd", 6, True)]
+)
+def test_constructors_multiply_the_initial_states_up_to_a_limit(names, starts, is_doubted, check):
+    result, _ = check(PRELUDE + CONSTRUCTOR.format("list(KINDS)", names))
+    assert (result.stats.states, bool(result.warnings)) == (2 * starts, is_doubted)

@@ -45,7 +45,7 @@ def cached_size(names): return len([*set(names)])
 def pair(): return {"x", "y"}
 def size(items): return len(items)
 """
-FORMS = [
+DIRECT_FORMS = [  # these read `s` itself
     "return next(iter(s))",
     "return next(iter(s - {'x'}))",
     "return list(s)",
@@ -67,6 +67,9 @@ FORMS = [
     "return str(s)",
     "return f'{s}'",
     "return repr([s])",
+]
+FORMS = [
+    *DIRECT_FORMS,
     "return next(iter({'x', 'y'}))",
     "return list({p for p in s})",
     "return set(s).pop()",
@@ -159,6 +162,8 @@ FORMS = [
     "x = Row()\nx += set(s)\nreturn x",
     "x = []\nx.__init__(set(s))\nreturn x",
     "return deque(set(s))[0]",
+    "return pickle.dumps({0: set(s)})",
+    "return pickle.dumps(frozenset([*s]), protocol=2)",
     "return heapq.nsmallest(1, set(s), key=len)",
     # Sets that the source does not show
     "return [*ast.literal_eval(repr(TABLE.keys() - set()))][0]",
@@ -180,6 +185,7 @@ FORMS = [
     "x = []\nx += set(s)\nreturn len(x)",
     "return len([p for p in set('vwxyz') if p in s])",
     "return len(repr(set(s)))",
+    "return pickle.loads(pickle.dumps(set(s))) == s",
     "(p,) = set(s) - {'x', 'y'}\nreturn p",
     "return (set(s) & {'x'}).pop()",
     "return max(set(s), key=TABLE.get)",

@@ -26,6 +26,7 @@ from roamcheck.nodes.guards.external import uses_files
 from roamcheck.nodes.guards.purity import Guards, skip_frame
 from roamcheck.nodes.guards.stubs import Stubs
 from roamcheck.nodes.guards.watches import Watch
+from roamcheck.nodes.warning_codes import CodedWarning
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.precision import precision_of
 
@@ -48,7 +49,6 @@ from .sockets.endpoint import REAL_MEMBERS
 
 if TYPE_CHECKING:
     from roamcheck.nodes.guards.holes import Scope
-    from roamcheck.nodes.guards.order_holes import OrderRules
 
 # The advice to give for each forbidden function, keyed by the name that the guards' hook reports.
 FORBIDDEN = {name.lstrip("_"): advice for name, advice in (*EVENTS.values(), *FUNCTIONS.items())}
@@ -181,12 +181,13 @@ class ProgramGuards(Guards):
 
         return ProgramScope() if self.has_only_programs else super().hole_scope()
 
-    @property
     @override
-    def order_rules(self) -> OrderRules:
+    def order_holes(self) -> list[CodedWarning]:
         from .holes import ProgramRules  # slow to import
 
-        return ProgramRules(has_views=False) if self.has_only_programs else super().order_rules
+        if self.has_only_programs:
+            self.order_rules = ProgramRules(has_views=False)
+        return super().order_holes()
 
     @override
     def progress(self) -> object:

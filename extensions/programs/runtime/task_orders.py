@@ -52,7 +52,8 @@ def purpose_at(code: CodeType, file: str, offset: int) -> Purpose | None:
         is_iterable = getattr(parents[node], "iter", None) is node
         match parents[node] if is_iterable else node:
             case ast.For(ast.Name(task), source, body, []) if only_cancels(body, task):
-                if isinstance(source, ast.Name | ast.Attribute) or called_name(source) == "list":
+                is_whole = called_name(source) in ("list", "tuple", "copy", "all_tasks")
+                if is_whole or isinstance(source, ast.Name | ast.Attribute | ast.BinOp):
                     return Purpose.CANCEL
             case ast.Call(_, [ast.Starred(ast.Name() | ast.Attribute())]) if (
                 called_name(node) == "gather"

@@ -17,7 +17,7 @@ import roamcheck
 from roamcheck import Link, ModelError, SequenceNumber, UsageError, variant
 from roamcheck.spec.algorithms import alg1_mobile_clients
 from roamcheck.spec.algorithms.clients import ClientReaction
-from roamcheck.spec.messages import BrokerId, EventId, Pub, SubscriberId
+from roamcheck.spec.messages import EventId, Pub, SubscriberId
 from roamcheck.spec.rules import Reaction
 from roamcheck.spec.state import Broker, Publisher, Send, Subscriber
 from support.commands import roamcheck as run
@@ -238,20 +238,21 @@ def test_the_method_of_a_subscriber_must_be_pure(tmp_path):
         check(scenario(tmp_path, PUBLISH), protocol=variant(BASE, subscriber=Moody))
 
 
-def test_only_iterating_over_a_set_in_a_new_field_gets_a_warning():
+def test_only_a_step_that_depends_on_the_order_of_a_new_field_gets_a_warning(tmp_path):
     @dataclass(frozen=True)
     class Knowing(Broker):
-        known: frozenset[BrokerId] = frozenset()
+        known: frozenset[str] = frozenset("xy")
+        last: str = ""
 
-    def stores(i, z, m, rules):
-        i, sends = alg1_mobile_clients.on_pub(replace(i, known=i.known | {z}), z, m, rules)
-        return Reaction(i, tuple([*sends]))  # noqa: C409
+    def counts(i, z, m, rules):
+        return alg1_mobile_clients.on_pub(replace(i, last=str(len([*i.known]))), z, m, rules)
 
-    def iterates(i, z, m, rules):
-        return Reaction(i, tuple(Send(b, m) for b in i.known))
+    def picks(i, z, m, rules):
+        return alg1_mobile_clients.on_pub(replace(i, last=[*i.known][-1]), z, m, rules)
 
-    protocols = (variant(BASE, handlers={Pub: f}, broker=Knowing) for f in (stores, iterates))
-    assert [len(each.set_order().warnings) for each in protocols] == [0, 1]
+    protocols = (variant(BASE, handlers={Pub: f}, broker=Knowing) for f in (counts, picks))
+    results = (check(scenario(tmp_path, PUBLISH), protocol=each) for each in protocols)
+    assert [[each.code for each in result.warnings] for result in results] == [[], ["set-order"]]
 
 
 def test_the_digest_covers_methods_defaults_and_annotations():

@@ -1,4 +1,4 @@
-"""A variant's sets have one order in every process, and a result says if that may matter."""
+"""A variant's sets have one order in every process, and a result says if that matters."""
 
 import json
 import linecache
@@ -12,14 +12,12 @@ from string import ascii_lowercase
 import pytest
 
 import roamcheck
-from roamcheck.checker.papers.variants.starter import starter
 from roamcheck.checker.papers.variants.variant import load_variant
 from roamcheck.spec.algorithms import alg6_bmig
-from roamcheck.spec.protocols import ALGORITHMS
 from support.commands import roamcheck as command
 from support.shipped import unpickled_elsewhere
 
-ONE_ORDER = "only one of its orders is checked"
+ONE_ORDER = "only its sorted order is checked"
 LETTERS = [*ascii_lowercase]
 FORWARDING = """
 from roamcheck import variant
@@ -36,6 +34,17 @@ def on_pub(i, z, m, rules):
             for s in {s for f, hop, s in i.routing if hop == y and rules.matches(f, m.event)}:
                 i = i.enqueued(m.event, s)
     return Reaction(i, tuple(sends))
+
+protocol = variant("mft-pubsub", replace={alg1_mobile_clients.on_pub: on_pub})
+"""
+FIRST_ONLY = """
+from roamcheck import variant
+from roamcheck.spec.algorithms import alg1_mobile_clients
+from roamcheck.spec.rules import Reaction
+
+def on_pub(i, z, m, rules):
+    i, sends = alg1_mobile_clients.on_pub(i, z, m, rules)
+    return Reaction(i, sends if {"all", "none"}.pop() == "all" else ())
 
 protocol = variant("mft-pubsub", replace={alg1_mobile_clients.on_pub: on_pub})
 """
@@ -96,6 +105,8 @@ def answer(variant):
         "[(lambda rest: rest.pop())(set(s[k:])) for k in range(26)]",
         "list(''.join(set(s)))",
         "[x for _, x in {(1, x) for x in s}]",
+        "[*dict.fromkeys(set(s))]",
+        "list(type('Letters', (set,), {})(s))",
     ],
 )
 def test_a_set_is_iterated_in_sorted_order_with_a_warning(expression):
@@ -105,20 +116,18 @@ def test_a_set_is_iterated_in_sorted_order_with_a_warning(expression):
 
 
 @pytest.mark.parametrize(
-    "expression", ["sorted(set(s))", "'a' in {*s}", "len(set(s) - CONSTANT)", "set(s) == CONSTANT"]
+    "expression",
+    [
+        *("sorted(set(s))", "'a' in {*s}", "len(set(s) - CONSTANT)", "set(s) == CONSTANT"),
+        *(
+            "len([*set(s[:5])])",
+            "max(set(s), key=ord)",
+            "{y for x in {*s[:4]} if (y := x)}",
+        ),
+    ],
 )
 def test_a_use_that_cannot_see_the_order_changes_nothing(expression):
-    assert loaded(EXPRESSION.format(expression)).set_order() == ((), {})
-
-
-@pytest.mark.parametrize("module", ALGORITHMS)
-def test_no_starter_gets_a_warning(module):
-    assert not loaded(starter(module)).set_order().warnings
-
-
-def test_the_filters_of_an_event_are_known_to_be_a_set():
-    [warning] = loaded(EXPRESSION.format("list(rules.matching[s])")).set_order().warnings
-    assert ONE_ORDER in warning
+    assert answer(loaded(EXPRESSION.format(expression)))[1] == []
 
 
 def with_assertion(i, s, h, h_j, rules):
@@ -131,13 +140,6 @@ def test_a_function_whose_assertions_pytest_has_rewritten():
     assert answer(variant)[0] == LETTERS
 
 
-def test_an_edit_after_the_import_is_not_run():
-    variant = loaded(EXPRESSION.format("list(set(s[:5]))"))
-    Path("mine.py").write_text(EXPRESSION.format("list(set(s[5:]))"))
-    linecache.clearcache()
-    assert sorted(answer(variant)[0]) == LETTERS[:5]
-
-
 def test_an_executor_needs_no_source():
     pytest.importorskip("pyspark")
     sent = pickle.dumps(loaded(EXPRESSION.format("list(set(s))")))
@@ -148,17 +150,23 @@ def test_an_executor_needs_no_source():
     assert ONE_ORDER in warning
 
 
-def test_a_check_doubts_a_set_that_it_iterates_in_one_order():
+def test_the_order_of_sends_to_different_nodes_is_no_doubt():
     loaded(FORWARDING)
+    result = roamcheck.hunt(protocol="mine.py", brokers="2-8", examples=30, workers=1)
+    assert "set-order" not in [warning.code for warning in result.warnings]
+
+
+def test_a_check_doubts_a_set_whose_order_changes_a_step():
+    loaded(FIRST_ONLY)
     options = "check", "publisher-roams", "--protocol=mine.py"
     process = command(*options, "--json=-")
     assert process.returncode == 3
-    assert "mine.py:9" in json.loads(process.stdout)["warnings"][0]
+    assert "mine.py:8" in json.loads(process.stdout)["warnings"][0]
     assert command(*options, "--accept=set-order").returncode == 0
 
 
 def test_a_hunt_does_not_depend_on_the_hash_seed():
-    loaded(FORWARDING)
+    loaded(FIRST_ONLY)
     first, second = (
         subprocess.check_output(
             [sys.executable, "-c", HUNT], env=os.environ | {"PYTHONHASHSEED": seed}, text=True

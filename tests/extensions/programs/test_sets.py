@@ -69,7 +69,8 @@ def finds_its_members(node):
 )
 def test_objects_that_are_hashed_by_address(kind, container):
     before = dict(vars(kind)), dict(vars(asyncio.StreamWriter))
-    result = check(Network({"node": Collector(kind, container)}, always=[finds_its_members]))
+    network = Network({"node": Collector(kind, container)}, always=[finds_its_members])
+    result = check(network, accept="set-order")  # six members have too many orders
     assert {each.status for each in result.properties.values()} == {"holds"}
     assert "one iteration order of each set" in " ".join(str(result).split())
     assert (dict(vars(kind)), dict(vars(asyncio.StreamWriter))) == before

@@ -27,8 +27,11 @@ def codes(result):
         "str(t'{sets[0]}'.values)",
     ],
 )
-def test_an_order_that_is_not_explored_gets_a_warning(use, tmp_path):
-    assert codes(Program(receive=f"{SETS}self.x = {use}").check(tmp_path)) == ["set-order"]
+def test_a_set_in_a_container_is_explored(use, tmp_path):
+    receive = f"{SETS}self.x = {use}"
+    result = Program(receive=receive).check(tmp_path)
+    ordered = Program(receive=receive.replace("{'x', m}", "['x', m]")).check(tmp_path)
+    assert (codes(result), result.stats.states > ordered.stats.states) == ([], True)
 
 
 @pytest.mark.parametrize("first", "ax")
@@ -72,9 +75,9 @@ def test_harmless_code_gets_no_warning(receive, tmp_path):
     assert not result.warnings
 
 
-def test_a_property_does_not_merge_dicts_in_the_order_of_a_set(tmp_path):
-    invariant = "node.n < 3 and {**d for d in {frozendict(k='a'), frozendict(k='x')}}['k'] != ''"
-    assert codes(Program(invariant=invariant).check(tmp_path)) == ["set-order"]
+def test_a_property_merges_dicts_in_each_order_of_a_set(tmp_path):
+    invariant = "node.n < 3 and {**d for d in {frozendict(k='a'), frozendict(k='x')}}['k'] == 'a'"
+    assert is_violated(Program(invariant=invariant).check(tmp_path))
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,8 @@ def end(reason):
 sys.addaudithook(lambda event, _: event == "sys.addaudithook" and end("an audit hook was added"))
 from roamcheck.nodes.guards import interception
 interception.listen_to_events = lambda *_: end("an audit hook was added in C")
-atexit.register(lambda: hasattr(set, "__pos__") and end("set was changed"))
+from roamcheck.nodes.guards import set_slots
+atexit.register(lambda: set_slots.install.cache_info().currsize and end("set was changed"))
 """
 COMMAND = "import runpy\nrunpy.run_module('roamcheck', run_name='__main__')"
 PAPERS = """
@@ -155,6 +156,4 @@ def test_only_the_documented_attributes_stay_changed(tmp_path, kind):
     """Keep this in step with the list in docs/reference/isolation.md."""
     (tmp_path / "model.py").write_text(MODEL.format(MODELS[kind]))
     done = run(tmp_path, LEFTOVERS)
-    assert done.stdout.split() == ["builtins.frozenset.__pos__", "builtins.set.__pos__"], (
-        done.stderr
-    )
+    assert (done.returncode, done.stdout.split()) == (0, []), done.stderr

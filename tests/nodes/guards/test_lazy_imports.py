@@ -40,7 +40,7 @@ MODELS = [
     ("from aid import SEEN", {"receive": "SEEN.append(m)"}, "outside the node"),
     ("import aid", {"receive": "self.x = aid.draw()"}, "random.random()"),
     ("import aid", {"receive": "self.x = aid.stamp()"}, "time.time()"),
-    ("from aid import PEERS", {"invariant": "node.n < 3 and bool([*PEERS][0])"}, "set-order"),
+    ("from aid import PEERS", {"invariant": "node.n < 3 and [*PEERS] == sorted(PEERS)"}, "violat"),
     ("from aid import ID", {"receive": "self.x = ID"}, "import-time-value"),
     ("from os import environ", {"receive": "self.x = environ.get('X')"}, "process-state"),
     (

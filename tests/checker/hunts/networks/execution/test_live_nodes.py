@@ -281,10 +281,29 @@ class ListsLate(Greeter):
             self.items.append(letter)
 
 
-@pytest.mark.parametrize(("members", "warnings"), [("abc", 0), ("abcde", 1), ((1, 2), 1)])
+@pytest.mark.parametrize(
+    ("members", "warnings"), [("abc", 0), ("abcde", 1), ((1, 2), 0), ((1, 9), 1)]
+)
 def test_a_built_set_gets_a_warning_only_for_orders_that_no_seed_draws(members, warnings):
     result = hunt(model_of(ListsLate, members, terminates=True), nodes=2, examples=1)
     assert ["only some of its orders" in text for text in result.warnings] == [True] * warnings
+
+
+class PicksLate(ListsLate):
+    def receive(self, sender, message):
+        if message < 70:
+            self.send(sender, message + 1)
+            return
+        todo, table = set("abcdefgh"), {}
+        self.items = [next(iter(todo))]
+        for letter in todo:
+            table[letter] = 0
+        while todo:
+            del table[todo.pop()]
+
+
+def test_a_large_set_gets_no_warning_if_the_drawn_orders_give_every_result():
+    assert not hunt(model_of(PicksLate, terminates=True), nodes=2, examples=3).warnings
 
 
 def has_links(net):
@@ -297,13 +316,13 @@ def begins_low(net):
     return ends[0] != "n03"
 
 
-def test_a_loop_over_the_links_is_reported_only_if_its_order_matters():
+def test_a_loop_over_the_links_fails_only_if_its_order_matters():
     blind, dependent = (
         hunt(model_of(ListsOnLoss, always=[each]), nodes=4, examples=1)
         for each in (has_links, begins_low)
     )
-    assert not blind.warnings
-    assert "only some of its orders" in " ".join(dependent.warnings)
+    assert (blind.ok, [*blind.warnings]) == (True, [])
+    assert "begins_low is violated" in str(dependent)
 
 
 def test_workers_agree_on_a_property_that_writes():

@@ -1,6 +1,7 @@
 """When a hunt calls a property again, and what it notes of a call."""
 
 from contextlib import nullcontext
+from random import Random
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -8,6 +9,7 @@ import pytest
 
 from roamcheck.checker.core.live.sparse import GuardedLayout, SparseLayout
 from roamcheck.checker.hunts.networks.monitors import properties
+from roamcheck.checker.hunts.networks.monitors.property_orders import PropertyOrders
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.learned import NODE_CLOCKS, Learned, RebuildWith
 from roamcheck.nodes.moments import TIMES
@@ -27,6 +29,7 @@ class Watched(properties.WatchedProperty):
         self.reads = None
         self.takes_net = self.is_guarded = self.reads_clock = False
         self.borrower = nullcontext()
+        self.orders = PropertyOrders(Random(0))
         vars(self).update(fields)
 
 
@@ -93,13 +96,16 @@ def test_net_notes_which_part_was_read(monkeypatch, name, reads):
     assert net.reads == reads
 
 
-def test_other_orders_of_sets_are_tried_ever_more_rarely(monkeypatch):
-    for name in "Borrower", "PropertyCaller":
-        monkeypatch.setattr(properties, name, Mock())
-    monkeypatch.setattr(properties, "class_parameters", lambda *_: ())
-    tried = []
-    monkeypatch.setattr(properties, "deciding_places", lambda *_: tried.append(call) or ())
-    prop = properties.WatchedProperty(Mock(nodes={}), "p", None, Mock(parameters=["net"]))
-    for call in range(1, 10):  # noqa: B007
-        prop.try_other_orders(None, (), holds=True)
-    assert tried == [1, 2, 4, 8]
+def test_other_orders_of_sets_are_tried_ever_more_rarely():
+    def reads_a_set():
+        calls.append(None)
+        return len([*{"a", "b"}]) == 2
+
+    orders = PropertyOrders(Random(0))
+    repeats = []
+    for _ in range(1_000):
+        calls = []
+        assert orders.result(reads_a_set)
+        repeats.append(len(calls) > 1)
+    assert all(repeats[:8])
+    assert 0 < sum(repeats[500:]) < 50

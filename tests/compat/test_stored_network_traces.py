@@ -1,6 +1,8 @@
 """Counterexamples that were right before a correction of the network semantics still replay."""
 
 import json
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -8,6 +10,7 @@ import pytest
 from roamcheck import ReplayMismatch, replay
 
 SAMPLES = Path(__file__).parent / "samples" / "c5a61bd" / "networks"
+SETS = Path(__file__).parent / "samples" / "0.16.0" / "sets"
 LENGTHS = {
     "origins": 1,
     "idle_at_rest": 1,
@@ -83,3 +86,15 @@ def test_tcp_trace_replays_past_a_crossing_dial():
 def test_trace_that_needs_a_dropped_crossing_dial_names_the_correction():
     with pytest.raises(ReplayMismatch, match=r"step 1, relink.*makes a second connection"):
         replay(DIALS / "crossing.both_heard.jsonl", f"{DIALS / 'dials.py'}:crossing")
+
+
+@pytest.mark.parametrize("name", ["unpacker", "popper", "starter"])
+def test_trace_in_one_order_of_a_set_replays_among_all_orders(name):
+    trace = replay(SETS / f"{name}.undecided.jsonl", f"{SETS / 'sets.py'}:{name}")
+    assert (trace.property, trace.length) == ("undecided", 2)
+
+
+def test_trace_of_a_program_replays_in_the_order_of_its_hash_seed():
+    command = "replay", SETS / "looper.undecided.jsonl", "--model", f"{SETS / 'sets.py'}:looper"
+    done = subprocess.run([sys.executable, "-m", "roamcheck", *command], capture_output=True)
+    assert (done.returncode, b"picked='z'" in done.stdout) == (0, True)

@@ -1,4 +1,4 @@
-/* Send each read of a set's order to this thread's listener; see nodes/guards/set_slots.py.
+/* Send each read of a set's order to this thread's listener; see nodes/values/set_slots.py.
 
 A loop calls the slot `tp_iter`. The other functions here read a set's table directly, so each is
 wrapped too. Most wrappers only pass on the set's iterator in place of the set. Without a listener,

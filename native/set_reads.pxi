@@ -1,4 +1,4 @@
-# The Python side of set_reads.h, for nodes/guards/set_slots.py.
+# The Python side of set_reads.h, for nodes/values/set_slots.py.
 
 cdef extern from "set_reads.h":
     object swap_set_listener(object)

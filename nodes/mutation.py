@@ -13,20 +13,13 @@ from .support.per_thread import PerThread
 from .warning_codes import CodedWarning
 
 
-class OrderGuards(Protocol):
-    """What the reruns in other set orders need of any `purity.Guards`."""
-
-    explores_built_sets: bool
-    samples_set_orders: bool
-
-    def clear_caches(self) -> None: ...
-
-
-class CodeGuards(OrderGuards, Protocol):
+class CodeGuards(Protocol):
     """The interface of the running call's guards, which `functions.FunctionGuards` implements."""
 
     sampled_sets: set[str]
     unsettled_sets: set[str]
+    explores_built_sets: bool
+    samples_set_orders: bool
 
     @property
     def can_unfreeze(self) -> bool: ...

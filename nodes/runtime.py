@@ -67,6 +67,7 @@ class Runtime:
     # Whether a node learns of disconnects even without a `link_down` handler.
     reports_disconnects: bool = False
     supports_counters: bool = True  # whether a check can renumber a `counter` in such a node
+    has_set_views: bool = True  # whether a node's sets are of the subclasses in `values/sets.py`
     has_cheap_states: bool = True  # whether extra analyses, such as a second search, are affordable
     serves_clocks: bool = False  # whether it simulates clocks itself, even without a `latency`
     isolates_globals: bool = False  # whether each node has its own module globals

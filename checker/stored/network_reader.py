@@ -121,6 +121,10 @@ class NetworkRecording(Recording):
         return str(self.inputs["network"])
 
     @property
+    def has_fixed_start(self) -> bool:
+        return False  # digests number the states, and a release may try more orders of sets
+
+    @property
     def is_followed_portably(self) -> bool:
         may_differ = self.is_summarized or self.inputs.get("python") != PYTHON
         return self.has_other_secrets or (may_differ and bool(self.inputs.get("portable_digests")))

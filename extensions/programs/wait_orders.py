@@ -18,7 +18,7 @@ from types import FrameType
 from typing import Any, override
 
 from roamcheck.nodes.class_node import CURRENT
-from roamcheck.nodes.guards.set_slots import plain_iterator
+from roamcheck.nodes.values.set_slots import plain_iterator
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .entropy.draws import RUNNING

@@ -52,7 +52,10 @@ def node_starts(table: LocalStateTable, definition: NodeDefinition) -> Starts:
     seen = BuiltOrders(member_order(definition))
     results = construct(seen)
     if seen.loops:
-        found = in_built_orders(construct, result_key, seen, results, True, definition.guards)
+        is_thorough = not definition.guards.samples_set_orders
+        found = in_built_orders(
+            construct, result_key, seen, results, may_branch=True, is_thorough=is_thorough
+        )
         results = found.results
         table.sampled |= found.doubted
         table.unsettled |= found.unsettled

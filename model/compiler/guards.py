@@ -16,7 +16,7 @@ from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.nodes.guards.order_holes import OrderRules
 from roamcheck.nodes.guards.purity import Guards
-from roamcheck.nodes.runtime import PLAIN_RUNTIME, Hooks
+from roamcheck.nodes.runtime import Hooks
 from roamcheck.nodes.snapshot import is_snapshot
 from roamcheck.nodes.warning_codes import CodedWarning
 
@@ -69,8 +69,7 @@ class NetworkGuards:
             may_remember=True,
             sealed=sealed_packages(network),
         )
-        # A program's sets are built-in ones, and a property may name its class.
-        guards.order_rules = OrderRules(has_views=network_runtime(network) is PLAIN_RUNTIME)
+        guards.order_rules = OrderRules(has_views=network_runtime(network).has_set_views)
         # A property may call the nodes' methods, which a scan of its globals would not find.
         for node in network.distinct_nodes():
             guards.shared.add_named_members(kind_of(node))

@@ -1,6 +1,6 @@
 """Name the ways in which code reads the order of a set, which decide whether the order can matter.
 
-`guards/set_slots.py` observes the `Read`, and `set_usage.py` finds the `Usage` in the source.
+`values/set_slots.py` observes the `Read`, and `set_usage.py` finds the `Usage` in the source.
 """
 
 from __future__ import annotations

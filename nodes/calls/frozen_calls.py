@@ -42,6 +42,7 @@ from roamcheck.nodes.values.set_order import (
     note_sampled,
     order_error,
 )
+from roamcheck.nodes.values.set_slots import CACHES
 from roamcheck.nodes.values.sets import CHOICE_SETS, PLAIN_SETS
 
 from .answers import format_outcomes, parse_outcomes, require_hashable
@@ -131,7 +132,7 @@ def with_built_orders(
 
     guards = ACTIVE.value
     assert guards is not None  # without guards, no built set is seen
-    found = in_built_orders(call, key, seen, native, may_branch, guards)
+    found = in_built_orders(call, key, seen, native, may_branch, not guards.samples_set_orders)
     guards.sampled_sets |= found.doubted
     guards.unsettled_sets |= found.unsettled
     outcomes = []
@@ -276,6 +277,8 @@ def call_handler(
     built: BuiltOrders | None = None,
 ) -> list[Outcome]:
     """Return the handler's outcomes. Raises HandlerError if it raises, ModelError on misuse."""
+    if built is None and CACHES:  # an unheard call would leave one order's result in a cache
+        built = BuiltOrders(identity)
     try:
         if built is None:
             return parse_outcomes(handler(*arguments), node, where)
@@ -293,7 +296,7 @@ def frozen_timers(node: Any) -> Any:
     where = f"{type(node).__name__}.timers()"
     if guards is None or guards.add_input(encoding):
         guard = MutationGuard(node, ())
-        listed_timers(node)
+        BuiltOrders(identity).run(listed_timers, node)  # heard, as in `call_handler`
         guard.verify(where)
     view = node_view(node) if SET in encoding else node
     return single_result(where, partial(listed_timers, view), timers_key)

@@ -13,7 +13,6 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.mutation import OrderGuards
 
 from .built_sets import BuiltOrders
 
@@ -107,7 +106,7 @@ class Reordering[T]:
         return True
 
     def has_missed(self, native: BuiltOrders) -> bool:
-        """Return whether no order has repeated a read of the first run, as if a cache answered."""
+        """Return whether no order has repeated a read of the first run, as if a memo answered."""
         places = {place for place, _, _ in self.loops}
         return self.is_complete and not native.own_places <= places
 
@@ -134,7 +133,7 @@ def in_built_orders[T](
     seen: BuiltOrders,
     native: Sequence[T],
     may_branch: bool,
-    guards: OrderGuards,
+    is_thorough: bool,
 ) -> Reordered[T]:
     """Return a call's results in all orders of its built sets, and the lines to warn about.
 
@@ -145,13 +144,9 @@ def in_built_orders[T](
     given_up = Reordered(native, places, set())
     if 2 * seen.runs > MAX_RUNS:  # each order repeats all the runs that other choices need
         return given_up
-    reordering = partial(Reordering, key=key, sort_key=seen.sort_key)
-    is_thorough = not guards.samples_set_orders
+    reordering = partial(Reordering, call, key, seen.sort_key, is_thorough)
     try:
-        tried = reordering(call, is_thorough=is_thorough)
-        if tried.has_missed(seen):
-            call = partial(uncached, call, guards)
-            tried = reordering(call, is_thorough=is_thorough)
+        tried = reordering()
     except ModelError:
         return given_up
     if tried.has_missed(seen) or (
@@ -168,21 +163,9 @@ def in_built_orders[T](
     widest = tried
     if tried.has_assumed and not is_sample:
         try:
-            widest = reordering(call, is_thorough=is_thorough, doubts_all=True)
+            widest = reordering(doubts_all=True)
         except ModelError:
             return Reordered(results, places, set())
     if is_sample or not widest.answers <= tried.answers:
         return Reordered(results, {place for place, _, _ in widest.loops} | places, set())
     return Reordered(results, set(), set() if widest.is_complete else widest.unknown_places())
-
-
-def uncached[T](call: Callable[[BuiltOrders], T], guards: OrderGuards, orders: BuiltOrders) -> T:
-    """Return `call(orders)`, while the user's cached functions compute their results anew.
-
-    Each real process has its own cache, so one order's result must not answer a later call.
-    """
-    guards.clear_caches()
-    try:
-        return call(orders)
-    finally:
-        guards.clear_caches()

@@ -23,9 +23,9 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
 from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.support.native_types import IMMUTABLE_TYPE
 
 from .external import lookup
-from .interception import IMMUTABLE_TYPE
 from .library_files import calls_by_end
 from .outside import Harm, Rule, rules
 

@@ -132,7 +132,7 @@ def describe(places: Places, unreadable: Unreadable) -> Iterator[CodedWarning]:
 def external_uses(
     function: Function, attributes: Mapping[str, object], stubbed: Container[str]
 ) -> Iterator[tuple[CodedWarning, int]]:
-    """Yield (warning, line) for each use of the outside world that a profile hook cannot see.
+    """Yield (warning, line) for each use of the outside world that the guards' hook cannot see.
 
     These are uses of the environment, and clock, random or I/O functions that C code may call, as
     in `defaultdict(time.time)`. `attributes` has known values by attribute name. `stubbed` names

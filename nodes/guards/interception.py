@@ -14,7 +14,6 @@ if Cython compiled the function, or if the class inherits the method.
 
 from __future__ import annotations
 
-import gc
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
@@ -23,6 +22,7 @@ from typing import Any
 
 from roamcheck import native
 from roamcheck.nodes.errors import require_ctypes
+from roamcheck.nodes.support.native_types import force_attribute
 
 if native.is_built():
     from roamcheck.native import extension
@@ -41,8 +41,6 @@ PUBLIC_MODULES = {
     "numpy._core._multiarray_umath": "numpy",
 }
 LIBRARIES = ("numpy", "pyarrow", "grpc", "zmq", "confluent_kafka")
-IMMUTABLE_TYPE = 1 << 8  # in `type.__flags__`
-FLAGS_OFFSET = 21 * tuple.__itemsize__  # `tp_flags` follows 21 pointers in a `PyTypeObject`
 LOAD_EXTENSION = "_imp.exec_dynamic"
 
 
@@ -191,22 +189,3 @@ class Diversions:
 def forward(*arguments: object, _notify: Any, _original: Any, **options: object) -> object:
     result = _notify(*arguments)
     return _original(*arguments, **options) if result is None else result
-
-
-def force_attribute(owner: object, name: str, value: object) -> None:
-    """Set an attribute, also in a class that is written in C."""
-    if isinstance(owner, type):
-        import ctypes  # slow to load
-
-        if name == "__init__":  # it is called through a slot, which only `setattr` updates
-            flags = ctypes.c_ulong.from_address(id(owner) + FLAGS_OFFSET)
-            immutable = owner.__flags__ & IMMUTABLE_TYPE
-            flags.value ^= immutable
-            setattr(owner, name, value)
-            flags.value |= immutable
-            return
-        [namespace] = gc.get_referents(vars(owner))
-        namespace[name] = value
-        ctypes.pythonapi.PyType_Modified(ctypes.py_object(owner))
-    else:
-        setattr(owner, name, value)

@@ -1,11 +1,11 @@
 """Warn of the code that depends on hashes or sets in a way that no rerun can explore.
 
-`set_slots.py` observes the reads of a set's order, so those need no warning. Three cases remain,
-and each has one plain rule:
+`values/set_slots.py` observes the reads of a set's order, so those need no warning. Three cases
+remain, and each has one plain rule:
 
 * `hash()` of a string differs between processes.
 * `type(x) is set` is false for the subclasses that the checker substitutes (`values/sets.py`).
-* Without the C extension, some reads of a set's order are not observed.
+* Without the C extension, some reads cannot be reordered (`values/unheard_sets.py`).
 """
 
 from __future__ import annotations
@@ -19,7 +19,9 @@ lazy import ast  # most checks parse no source
 
 from roamcheck import native
 from roamcheck.nodes.analysis.bytecode import is_for_display
-from roamcheck.nodes.analysis.origins import Origin, location, origin_of
+from roamcheck.nodes.analysis.origins import Origin, location, module_origin, origin_of
+from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.values.set_slots import UNHEARD_LINES
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 lazy from roamcheck.nodes.analysis.syntax_trees import parse_functions
 
@@ -27,7 +29,6 @@ if TYPE_CHECKING:
     from roamcheck.nodes.analysis.syntax_trees import Compiled
 
     from .reachability import Scan
-    from .shared_state import SharedState
 
 HASH = (
     "hash() is used at {}; its result for a string differs between processes, and only one is"
@@ -37,13 +38,10 @@ EXACT_TYPE = (
     "a type is compared with set or frozenset at {}, but during a check the sets of nodes and"
     " messages are of a subclass; use isinstance"
 )
-UNOBSERVED = (
-    "a set may be read at {}, where only one of its orders is checked without roamcheck's C"
-    " extension; install that"
+UNHEARD = (
+    "a set is read at {}, where only one of its orders is checked without roamcheck's C extension;"
+    " install that"
 )
-SET_NAMES = {"set", "frozenset", "keys", "items"}  # `a.keys() - b` is a set too
-UNHEARD_NAMES = {"list", "extend", "pop", "fromkeys", "repr", "str", "format", "__iter__"}
-UNHEARD_OPCODES = {"FORMAT_SIMPLE", "FORMAT_WITH_SPEC", "CONVERT_VALUE"}
 TABLES = (tuple, list, set, frozenset, dict, frozendict)
 
 
@@ -53,16 +51,16 @@ class OrderRules:
     def __init__(self, has_views: bool = True) -> None:
         self.has_views = has_views  # whether the code may meet the checker's subclasses of sets
 
-    def find(self, shared: SharedState, executed: Container[int]) -> Iterator[CodedWarning]:
+    def find(self, scan: Scan, executed: Container[int]) -> Iterator[CodedWarning]:
         """Yield a warning for each hole in the user's code, and in library code that has run."""
-        functions = relevant_code(shared.scan, executed)
-        misses_reads = not native.is_built() and may_have_sets(shared, functions)
-        for code, namespace in functions:
+        for name in () if native.is_built() else set_subclasses(scan):  # they have their own slots
+            yield CodedWarning(Code.SET_ORDER, UNHEARD.format(f"each loop over a {name}"))
+        for code, namespace in relevant_code(scan, executed):
             found = [(Code.UNSTABLE_HASH, HASH, self.hash_uses(code, namespace))]
             if self.has_views:
                 found.append((Code.SET_TYPE, EXACT_TYPE, type_tests(code, namespace)))
-            if misses_reads and self.explores(namespace):
-                found.append((Code.SET_ORDER, UNOBSERVED, unheard_reads(code)))
+            if UNHEARD_LINES and self.explores(namespace):
+                found.append((Code.SET_ORDER, UNHEARD, iter(sorted(UNHEARD_LINES.get(code, ())))))
             for kind, text, lines in found:
                 for line in dict.fromkeys(lines):
                     yield CodedWarning(kind, text.format(location(code, line)))
@@ -73,6 +71,11 @@ class OrderRules:
     def explores(self, namespace: dict[str, Any]) -> bool:
         """Return whether a pass claims all orders of the sets that this module reads."""
         return True
+
+
+def unheard_count() -> int:
+    """Return a number that grows whenever `UNHEARD_LINES` does."""
+    return sum(map(len, UNHEARD_LINES.values()))
 
 
 def relevant_code(scan: Scan, executed: Container[int]) -> list[Compiled]:
@@ -152,31 +155,8 @@ def has_class_of_sets(table: Any) -> bool:
     return type(table) in TABLES and any(each is set or each is frozenset for each in table)
 
 
-def may_have_sets(shared: SharedState, functions: list[Compiled]) -> bool:
-    """Return whether the code names or reaches a set, or calls a library that may return one."""
-    if not shared.traits.with_served_clocks().is_predictable:
-        return True
-    if any(issubclass(type(value), set | frozenset) for value in shared.scan.visited.values()):
-        return True
-    return any(
-        SET_NAMES.intersection(code.co_names)
-        or any(
-            step.opname == "BUILD_SET" or type(step.argval) is frozenset
-            for step in get_instructions(code)
-        )
-        for code, _ in functions
-    )
-
-
-def unheard_reads(code: CodeType) -> Iterator[int | None]:
-    """Yield the first line that would read a set's table directly, if it met a set."""
-    has_key = any(type(names) is tuple and "key" in names for names in code.co_consts)
-    names = UNHEARD_NAMES | {"sorted"} if has_key else UNHEARD_NAMES  # a key may cause ties
-    previous = ""
-    for step in get_instructions(code):
-        is_named = step.opname in ("LOAD_GLOBAL", "LOAD_ATTR") and step.argval in names
-        adds_value = step.argrepr == "+=" and previous not in ("LOAD_SMALL_INT", "LOAD_CONST")
-        if is_named or adds_value or step.opname in UNHEARD_OPCODES:
-            yield step.line_number
-            return
-        previous = step.opname
+def set_subclasses(scan: Scan) -> list[str]:
+    """Return the names of the user's and libraries' subclasses of sets that the code can reach."""
+    kinds = {value if is_a(value, type) else type(value) for value in scan.visited.values()}
+    of_sets = (kind for kind in kinds if issubclass(kind, set | frozenset))
+    return sorted(kind.__name__ for kind in of_sets if module_origin(kind.__module__).is_checked)

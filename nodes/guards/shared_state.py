@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
 from roamcheck.nodes.support.inspection import contents_of, is_a, is_routine
+from roamcheck.nodes.values.set_slots import CACHES
 from roamcheck.nodes.warning_codes import CodedWarning
 
 from .determinism import Traits
@@ -133,6 +134,7 @@ class SharedState:
                 path = f"{function.__module__}.{function.__qualname__}"
                 if not self.is_harmless(path):
                     self.cached[id(function.__code__)] = Cache(path, cache)
+                    CACHES[id(function.__code__)] = cache
                     for result in cached_results(cache):
                         self.add_result(Cache(path, cache), result)
 

@@ -16,7 +16,6 @@ from typing import Any
 
 from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.errors import ModelError
-from roamcheck.nodes.guards.set_slots import heard
 from roamcheck.nodes.mutation import ACTIVE
 from roamcheck.nodes.support.class_caches import on_forget
 from roamcheck.nodes.support.inspection import contents_of, is_a, is_dataclass_type
@@ -31,6 +30,7 @@ from .identity import (
     is_standard,
     node_identity,
 )
+from .set_slots import heard
 from .sets import CHOICE_SETS, ORDERS, PLAIN_SETS, SetOrders, has_fixed_hash, may_recur, place_of
 
 MAX_ORDERS = 120  # all orders of five members
@@ -314,7 +314,7 @@ def decisive_result[T](call: Callable[[], T], seeks_true: bool | None) -> T:
     if opposite and seeks_true is not None:
         return opposite[0]
     if not opposite and orders.is_complete:
-        note_sampled(native.own_places - orders.places())  # a cache has answered the reruns
+        note_sampled(native.own_places - orders.places())  # a memo has answered the reruns
     if not opposite and any(each.spared for each in orders.schedules):
         orders, opposite = dissent(native.variant(built=Built.NUMBERS))
     if opposite:

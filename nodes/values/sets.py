@@ -9,7 +9,7 @@ In a handler of a `Node` subclass, the order is a nondeterministic choice (`Tape
 code is called once per order (`all_orders.py`).
 
 Any other set is *built*: a global, a subclass's instance, or one that the running code has made.
-`guards/set_slots.py` observes its reads. In a handler, `calls/built_sets.py` then tries its orders.
+`set_slots.py` observes its reads. In a handler, `calls/built_sets.py` then tries its orders.
 In other code, `SetOrders.hear` treats it as a view.
 """
 
@@ -25,11 +25,11 @@ from typing import Any
 
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of
 from roamcheck.nodes.analysis.usage import Read, Usage
-from roamcheck.nodes.guards.set_slots import chosen_order, plain_iterator
 from roamcheck.nodes.recording import untraced
 from roamcheck.nodes.support.per_thread import PerThread
 
 from .identity import encoders, identity
+from .set_slots import chosen_order, outdate_caches, plain_iterator
 
 # The largest set that a `Node`'s handler tries in every order. A larger set is tried only in each
 # rotation and in reverse.
@@ -80,7 +80,10 @@ class SetOrders(ABC):
         if has_one_order(source, members):
             return None
         usage = usage_of(frame, members, read, self.is_property)
-        return None if usage is Usage.FREE else self.ordered(source, members, usage, frame)
+        if usage is Usage.FREE:
+            return None
+        outdate_caches(frame)
+        return self.ordered(source, members, usage, frame)
 
     def iterate(self, view: Any, frame: FrameType, read: Read) -> Iterator[Any]:
         """Return an iterator over a view that `frame` reads.
@@ -216,7 +219,7 @@ def reading_node(frame: FrameType) -> int:
 
 
 def may_recur(frame: FrameType) -> bool:
-    """Return whether a rerun must repeat a read in this frame, unless the user caches its result.
+    """Return whether a rerun must repeat a read in this frame, unless the user keeps a memo.
 
     Libraries and imports do much of their work only once, with results that ignore the order.
     """
@@ -246,7 +249,8 @@ def has_one_order(source: Any, members: list[Any]) -> bool:
     if type(source) not in (set, frozenset) or not all(map(has_fixed_hash, members)):
         return False
     size = (source.__sizeof__() - set.__basicsize__) // TABLE_ENTRY or SMALLEST_TABLE
-    return len({hash(member) % size for member in members}) == len(members)
+    places = [hash(member) % size for member in members]
+    return places == sorted({*places})
 
 
 def place_of(frame: FrameType) -> str:

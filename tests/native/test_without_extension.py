@@ -104,3 +104,41 @@ def test_a_program_writes_to_its_own_disk(tmp_path):
     done = without_extension(tmp_path, "check", "saver.py")
     assert done.returncode == 0, done
     assert not (tmp_path / "saved").exists()
+
+
+PICKER = """
+import ast
+from roamcheck import Inject, Network, Node
+
+class Picker(Node):
+    def __init__(self):
+        self.peers, self.first, self.count = {{"x", "y"}}, "x", 0
+
+    def receive(self, sender, message):
+        self.count += 1
+        self.first = {}
+
+def picks_x(a): return a.first == "x"
+def network(): return Network(dict(a=Picker()), moves=[Inject("a", "xy")], always=[picks_x])
+"""
+
+
+@pytest.mark.parametrize(
+    ("command", "expression", "code"),
+    [
+        ("check", "sorted(self.peers)[0]", 0),
+        ("check", "next(iter(set(message)))", 1),
+        ("hunt", "[*set(message)][0]", 1),
+        ("check", "list(ast.literal_eval(str({*message})))[0] and 'x'", 3),
+        ("check", "f'{self.peers}{list(self.peers)}' and list(message)[0]", 0),
+        ("check", "repr([set(message)]) and 'x'", 3),
+        ("check", "[*map(list, [set(message)])] and 'x'", 3),
+        ("hunt", "set(message).pop() and 'x'", 3),
+    ],
+)
+def test_a_read_of_a_set_is_explored_or_else_doubted(command, expression, code, tmp_path):
+    (tmp_path / "picker.py").write_text(PICKER.format(expression))
+    options = ("--seeds", 20, "--workers", 1) if command == "hunt" else ()
+    done = without_extension(tmp_path, command, "picker.py", *options)
+    assert done.returncode == code, done.stdout + done.stderr
+    assert ("picker.py:11" in done.stderr and "set-order" in done.stdout) == (code == 3)

@@ -10,8 +10,8 @@ from textwrap import indent
 import pytest
 
 from roamcheck import check, replay
-from roamcheck.nodes.guards import set_slots
 from roamcheck.nodes.guards.purity import Guards
+from roamcheck.nodes.values import set_slots
 from support.sampling import search
 from support.tables import sample
 

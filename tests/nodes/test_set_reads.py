@@ -6,7 +6,7 @@ import pytest
 
 import roamcheck
 from roamcheck import ModelError
-from support.set_forms import FORMS, PRELUDE, function, real_results
+from support.set_forms import FORMS, LARGE_FORMS, PRELUDE, function, real_results
 from support.tables import sample
 
 HEAD = """
@@ -78,7 +78,7 @@ ENTRANCES = {
     "check": roamcheck.check,
     "hunt": lambda path: roamcheck.hunt(path, examples=40, workers=1),
 }
-# One form of each kind of read, and two that are correct. CI runs these in every place.
+# Three kinds of read, and a correct idiom. CI runs these in every place.
 BASIC_FORMS = [
     "return next(iter(s))",
     "return (0, *set(s))",
@@ -113,6 +113,19 @@ def test_every_form_in_a_handler(form, write):
 @pytest.mark.parametrize("place", PLACES)
 @pytest.mark.parametrize("entrance", ENTRANCES)
 def test_every_place(entrance, place, form, write):
+    assert_true_verdict(form, ENTRANCES[entrance](write(PLACES[place], form)))
+
+
+@pytest.mark.parametrize("form", LARGE_FORMS)
+@pytest.mark.parametrize("place", ["handler", "frozen handler", "property"])
+def test_a_set_of_up_to_six_members_is_no_doubt(place, form, write):
+    assert_true_verdict(form, roamcheck.check(write(PLACES[place], form)))
+
+
+@pytest.mark.parametrize("form", [form for form in FORMS if "cached_" in form])
+@pytest.mark.parametrize("place", ["frozen handler", "actions", "property"])
+@pytest.mark.parametrize("entrance", ENTRANCES)
+def test_a_cache_hides_no_order(entrance, place, form, write):
     assert_true_verdict(form, ENTRANCES[entrance](write(PLACES[place], form)))
 
 

@@ -26,11 +26,7 @@ RULES = {  # a pattern, and the only files that may contain it
 }
 # A flag names one thing that nodes can do. One such as `is_program` would soon stand for many.
 CAPABILITIES = {
-    *(
-        "has_cheap_states",
-        "isolates_globals",
-        "reports_disconnects",
-    ),
+    *("has_cheap_states", "has_set_views", "isolates_globals", "reports_disconnects"),
     *("serves_clocks", "suits_hunts", "supports_counters"),
 }
 

@@ -176,14 +176,12 @@ FORMS = [
     "return cached_first(tuple(sorted(s)))",
     # Correct idioms
     "todo, seen = set(s), []\nwhile todo: seen.append(todo.pop())\nreturn sorted(seen)",
-    "todo, n = set('uvwxyz'), 0\nwhile todo: n += len(todo.pop())\nreturn n",
     "todo, seen = {'x'}, set()\nwhile todo: seen.add(todo.pop()); todo |= KINDS - seen\n"
     "return len(seen)",
     "x = {p: TABLE[p] for p in set(s)}\nreturn x['x'], sorted(x)",
     "x = dict.fromkeys(set(s), 0)\nreturn sum(x.values())",
     "x = [*set(s)]\nx.sort()\nreturn x",
     "x = []\nx += set(s)\nreturn len(x)",
-    "return len([p for p in set('vwxyz') if p in s])",
     "return len(repr(set(s)))",
     "return pickle.loads(pickle.dumps(set(s))) == s",
     "(p,) = set(s) - {'x', 'y'}\nreturn p",
@@ -193,6 +191,10 @@ FORMS = [
     "x = set(s)\nreturn list(x) == list(x)",
     "return cached_size(tuple(sorted(s)))",
     "return isinstance({}, Mapping), re.sub('[a-c]+', '', 'abx'), copy.deepcopy(set(s)) == s",
+]
+LARGE_FORMS = [  # correct, and within the bounds of a handler and a property
+    "todo, n = set('uvwxyz'), 0\nwhile todo: n += len(todo.pop())\nreturn n",
+    "return len([p for p in set('vwxyz') if p in s])",
 ]
 HASH_SEEDS = 24
 RUN_FORMS = """
@@ -213,7 +215,7 @@ def real_results():
     runs = [
         subprocess.run(
             [sys.executable, "-S", "-c", RUN_FORMS],
-            input=json.dumps([PRELUDE, [*map(function, FORMS)]]),
+            input=json.dumps([PRELUDE, [*map(function, FORMS + LARGE_FORMS)]]),
             env=os.environ | {"PYTHONHASHSEED": str(seed)},
             stdout=subprocess.PIPE,
             text=True,
@@ -222,4 +224,6 @@ def real_results():
         for seed in range(HASH_SEEDS)
     ]
     columns = zip(*map(json.loads, runs), strict=True)
-    return {form: sorted({*column}) for form, column in zip(FORMS, columns, strict=True)}
+    return {
+        form: sorted({*column}) for form, column in zip(FORMS + LARGE_FORMS, columns, strict=True)
+    }

@@ -53,15 +53,12 @@ def starts_in(recording: Recording, model: Model) -> bool:
 
 
 def matching_starts(recording: Recording, model: Model) -> list[int]:
-    """Return the indices of the initial states that may be the recorded one, the likeliest first.
-
-    Initial states are numbered by digest. The stored index may differ if another Python wrote the
-    file, or a release that tried fewer orders of sets.
-    """
+    """Return the indices of the initial states that may be the recorded one, likeliest first."""
     stored = recording.header.initial
     states = model.initial_states
     indices = sorted(range(len(states)), key=lambda index: index != stored)
-    return [index for index in indices if recording.has_state(0, states[index])]
+    candidates = [i for i in indices if i == stored or not recording.has_fixed_start]
+    return [index for index in candidates if recording.has_state(0, states[index])]
 
 
 def replay_in(system: System, recording: Recording, model: Model) -> Trace:

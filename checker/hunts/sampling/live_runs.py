@@ -37,6 +37,7 @@ from roamcheck.model.interface import Model, State
 from roamcheck.nodes.calls.built_sets import LiveOrders
 from roamcheck.nodes.errors import HandlerError, RebuildModel
 from roamcheck.nodes.runtime import Runtime
+from roamcheck.nodes.warning_codes import Code
 
 from .following import follow, make_lockstep
 from .known_steps import Taken, take_known_steps
@@ -172,7 +173,8 @@ def has_predictable_code(classes: ClassNodes, serves_clocks: bool = False) -> bo
     if not traits.is_predictable or shared.harmless:
         return False
     has_stubs = any(stubs.patches for stubs in classes.stubs.values())
-    return not has_stubs and not classes.guards.order_holes()
+    tests_types = any(hole.code is Code.SET_TYPE for hole in classes.guards.order_holes())
+    return not has_stubs and not tests_types
 
 
 class LiveRuns(ABC):

@@ -15,9 +15,9 @@ from typing import Any
 from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.guards.functions import FunctionGuards
-from roamcheck.nodes.guards.set_slots import plain_iterator
 from roamcheck.nodes.values.identity import canonical, identity
 from roamcheck.nodes.values.set_order import Built, Enumeration, Schedule
+from roamcheck.nodes.values.set_slots import outdate_caches, plain_iterator
 from roamcheck.nodes.values.sets import usage_of, works_for_model
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.spec.algorithms.clients import ClientReaction
@@ -39,7 +39,10 @@ class SortedOrders(Schedule):
             return None
         members = [*plain_iterator(source)]
         usage = usage_of(frame, members, read)
-        return None if usage is Usage.FREE else self.ordered(source, members, usage, frame)
+        if usage is Usage.FREE:
+            return None
+        outdate_caches(frame)
+        return self.ordered(source, members, usage, frame)
 
     def sort_key(self, member: Any) -> Any:
         return canonical(member)

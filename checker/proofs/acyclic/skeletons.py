@@ -16,11 +16,11 @@ from types import FrameType, FunctionType, MemberDescriptorType, NoneType
 from typing import Any, NamedTuple, NoReturn
 
 from roamcheck.nodes.class_node import Node
-from roamcheck.nodes.guards.set_slots import plain_iterator
 from roamcheck.nodes.objects.class_layout import is_native
 from roamcheck.nodes.outcomes import Later
 from roamcheck.nodes.sends import IN_RANGE
 from roamcheck.nodes.values.identity import attributes
+from roamcheck.nodes.values.set_slots import plain_iterator
 
 from .symbols import RUN, Int, Spellings, Text, as_text, pin, refuse, spelling
 

@@ -26,12 +26,12 @@ from types import BuiltinFunctionType, FrameType, ModuleType
 from typing import Any, override
 
 from roamcheck.nodes.class_node import CURRENT
-from roamcheck.nodes.guards.interception import IMMUTABLE_TYPE
 from roamcheck.nodes.objects.class_layout import TWIN_OF
 from roamcheck.nodes.objects.forms import ATOMS
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.support.host_threads import Shield
 from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.support.native_types import IMMUTABLE_TYPE
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .frames import is_program_code, is_users, line_of

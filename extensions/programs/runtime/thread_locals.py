@@ -25,9 +25,9 @@ from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin
 from roamcheck.nodes.class_node import handler_effects
-from roamcheck.nodes.guards.set_slots import slot_field, slot_function
 from roamcheck.nodes.support.inspection import thread_dict
 from roamcheck.nodes.support.redirection import type_modified
+from roamcheck.nodes.values.set_slots import slot_field, slot_function
 
 from .fidelity import is_faithful
 from .frames import is_program_code, module_of, running_frames

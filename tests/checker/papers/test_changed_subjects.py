@@ -8,7 +8,6 @@ import pytest
 import roamcheck
 from roamcheck import Link, ModelError, variant
 from roamcheck.checker.papers.families.monitor import Monitor
-from roamcheck.checker.papers.variants.set_orders import in_order
 from roamcheck.checker.papers.variants.supervision import storable
 from roamcheck.model.papers.own_properties import arguments_of, touching
 from roamcheck.spec.messages import PubFor
@@ -90,7 +89,7 @@ def test_one_walk_restores_sets_finds_strings_and_refuses_lists():
         content: object
 
     texts = []
-    stored = storable(Box(("e1", 1, Box(in_order(frozenset({"e2"}))))), "Box", texts)
+    stored = storable(Box(("e1", 1, Box(type("Events", (frozenset,), {})({"e2"})))), "Box", texts)
     assert type(stored.content[2].content) is frozenset
     assert texts == ["e1", "e2"]
     assert storable(stored, "Box") is stored

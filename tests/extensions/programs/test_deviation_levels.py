@@ -175,8 +175,7 @@ def test_a_plain_node_iterates_a_set_in_every_order():
             self.is_wrong = next(iter(self.options)) == 3
 
     nodes = {"a": Picking(), "b": Script(serve)}
-    natural = explore(nodes, 0)
-    assert (natural.exit_code, [each.code for each in natural.warnings]) == (3, ["set-order"])
+    assert explore(nodes, 0).ok
     assert explore(nodes, 1)["right"].failed
 
 

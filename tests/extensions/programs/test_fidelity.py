@@ -7,6 +7,7 @@ import textwrap
 import pytest
 
 from roamcheck import check, replay
+from roamcheck.nodes.guards.purity import Guards
 from roamcheck.programs import wait_orders
 from support.tables import sample
 
@@ -235,10 +236,13 @@ def test_a_trace_replays_with_the_stand_ins_that_it_was_made_with(tmp_path, monk
     new = check(path).properties["expected"].trace
     with monkeypatch.context() as patch:  # as up to release 0.5
         patch.setattr(wait_orders, "is_faithful", lambda: False)
-        old = check(path).properties["expected"].trace
-    for trace in old, new:
-        trace.save(tmp_path / "trace.jsonl")
-        assert ("set order" in str(replay(tmp_path / "trace.jsonl", path))) == (trace is new)
+        patch.setattr(Guards, "explores_built_sets", False)
+        old = check(path).properties["expected"].trace.dumps()
+    for text in old.replace('"built_sets": "explored", ', ""), new.dumps():
+        (tmp_path / "trace.jsonl").write_text(text)
+        assert ("set order" in str(replay(tmp_path / "trace.jsonl", path))) == (
+            "built_sets" in text
+        )
 
 
 # ---- threading.local -----------------------------------------------------------------------------

@@ -18,7 +18,7 @@ class Lister(Program):
     order = ""
 
     async def main(self):
-        self.order = "".join(set("abcdefghijklmnopqrstuvwxyz"))
+        self.order = str(hash("letters"))
 
 def empty(node):
     return not node.order

@@ -57,7 +57,7 @@ def test_ordinary_library_code_gets_no_warning(library, tmp_path):
     ("body", "start"),
     [
         ("installed.shard(1)", "hash() is used at site-packages/installed.py:14"),
-        ("self.result = [*{1, 2}]", "a set may be iterated at subject.py:10"),
+        ("x = len([*set('abcdef')])", "a set is iterated at subject.py:10"),
     ],
 )
 def test_a_real_gap_is_located(body, start, library, tmp_path):

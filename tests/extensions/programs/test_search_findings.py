@@ -5,7 +5,6 @@ import asyncio
 import pytest
 
 from roamcheck import Network, Program, replay
-from roamcheck.checker.core.results import recorded
 from roamcheck.checker.executions.lazy_graph import LazyGraph
 from roamcheck.checker.hunts.sampling.sampler import Sampler
 from roamcheck.model.classes.calls import TapedCall
@@ -204,8 +203,7 @@ def test_confirming_and_showing_a_long_finding_is_linear(monkeypatch):
     calls = []
     run = TapedCall.run
     monkeypatch.setattr(TapedCall, "run", lambda *a, **k: calls.append(1) or run(*a, **k))
-    for module in (following, recorded):
-        monkeypatch.setattr(module, "NUMBERED_STEPS", 3)
+    monkeypatch.setattr(following, "NUMBERED_STEPS", 3)
     monkeypatch.setattr(restoring, "MANY_INPUTS", 3)
     network = Network({"c": Choosing()}, always=[is_young])
     trace = sampled(network, steps=60, compare=0)["is_young"].trace
@@ -217,8 +215,7 @@ def test_a_trace_without_the_numbers_of_its_outcomes_replays(monkeypatch, tmp_pa
     def is_plain(c):
         return c.rounds < 8 or c.side != "b"
 
-    for module in (following, recorded):
-        monkeypatch.setattr(module, "NUMBERED_STEPS", 1)
+    monkeypatch.setattr(following, "NUMBERED_STEPS", 1)
     network = Network({"c": Choosing()}, always=[is_plain])
     sampled(network, steps=30, compare=0)["is_plain"].trace.save(tmp_path / "run.jsonl")
     assert replay(tmp_path / "run.jsonl", network).property == "is_plain"

@@ -141,7 +141,7 @@ class LateReader(Diamond):
 @pytest.mark.parametrize("program", [Ignoring, Colliding, LateReader])
 def test_a_program_that_could_tell_histories_apart_gets_its_own(program, no_collections):
     table, _, meeting = joined(program())
-    (end,) = after_timeout(table, meeting)
+    end, *_ = after_timeout(table, meeting)  # a set has an end for each order
     assert {end.restore()._loop.clock.time.now for _ in range(4)} == {EPOCH + 3 * SECOND}
 
 

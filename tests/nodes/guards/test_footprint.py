@@ -16,7 +16,7 @@ def end(reason):
 sys.addaudithook(lambda event, _: event == "sys.addaudithook" and end("an audit hook was added"))
 from roamcheck.nodes.guards import interception
 interception.listen_to_events = lambda *_: end("an audit hook was added in C")
-from roamcheck.nodes.guards import set_slots
+from roamcheck.nodes.values import set_slots
 atexit.register(lambda: set_slots.install.cache_info().currsize and end("set was changed"))
 """
 COMMAND = "import runpy\nrunpy.run_module('roamcheck', run_name='__main__')"

@@ -66,6 +66,11 @@ class Recording(ABC):
         """The name of the recorded network or scenario."""
 
     @property
+    def has_fixed_start(self) -> bool:
+        """Whether every Python and release gives the initial state the same index."""
+        return True
+
+    @property
     def is_followed_portably(self) -> bool:
         """Whether the replay must use the coarse digests that all Python versions share."""
         return False

@@ -19,11 +19,6 @@ from roamcheck.nodes.guards.determinism import is_generated, is_predictable, is_
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.warning_codes import Code
 
-CAUSES = {
-    Code.SET_TYPE: "a type is compared with set or frozenset",
-    Code.SET_ORDER: "only the C extension observes every read of a set",
-}
-
 
 def why_guarded(network: Network, guards: NetworkGuards, classes: ClassNodes | None) -> str | None:
     """Return why the handlers need the guards, or None."""
@@ -35,10 +30,11 @@ def why_guarded(network: Network, guards: NetworkGuards, classes: ClassNodes | N
         return f"a frozen node or a move uses {unpredictable_use(guards.steps.shared.scan)}"
     if classes is not None and (place := class_change(classes)):  # only a snapshot reports that
         return f"a node may change its class in the function at {place}"
-    # A live node has other sets than a check gives it, so a failure might not replay.
+    # A check gives a node subclasses of sets, so a failure on live nodes might not replay.
     everyone = [*guards.in_use(), *([classes.guards] if classes else [])]
-    holes = (hole for each in everyone for hole in each.order_holes())
-    return next((CAUSES[hole.code] for hole in holes if hole.code in CAUSES), None)
+    if any(hole.code is Code.SET_TYPE for each in everyone for hole in each.order_holes()):
+        return "a type is compared with set or frozenset"
+    return None
 
 
 def class_change(classes: ClassNodes) -> str | None:

@@ -28,12 +28,12 @@ from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.calls.built_sets import LiveOrders, sampled_order
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.guards.purity import Guards
-from roamcheck.nodes.guards.set_slots import heard
 from roamcheck.nodes.handlers import MAY_ORDER
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.sends import FIFO
 from roamcheck.nodes.values.identity import identity
+from roamcheck.nodes.values.set_slots import heard
 from roamcheck.nodes.values.sets import MAX_PERMUTED
 
 SHUFFLES = 8  # of a large set, in one test of the orders that runs never draw

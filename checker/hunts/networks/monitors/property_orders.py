@@ -18,8 +18,8 @@ from typing import Any
 from roamcheck.checker.core.live.executor import NeedsGuards
 from roamcheck.model.runtime.live import RandomSource
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.guards.set_slots import heard
 from roamcheck.nodes.values.set_order import Built, Enumeration, Schedule
+from roamcheck.nodes.values.set_slots import heard, outdate_caches
 from roamcheck.nodes.values.sets import works_for_model
 
 MAX_ORDERS = 24  # of one repetition, besides the rotations
@@ -44,8 +44,9 @@ class PropertyOrders:
         return Random(copy(self.run_rng).randrange(2**32))
 
     def hear(self, source: Any, frame: FrameType, read: int) -> None:
-        if len(source) > self.size and works_for_model(frame):
-            self.size = len(source)
+        if works_for_model(frame):
+            self.size = max(self.size, len(source))
+            outdate_caches(frame)
 
     def result(self, call: Callable[..., bool | str], *arguments: Any) -> bool | str:
         """Return `call(*arguments)`. Raises NeedsGuards if another order has another verdict."""

@@ -6,7 +6,7 @@ behind every loop, and `list`, `sorted`, `extend`, `+=`, `pop`, `fromkeys`, `rep
 instruction, and its operand is replaced by an iterator. Begin at `heard`.
 
 Without the C extension, only `[*s]` and the loops over built-in sets are observed, and
-`order_holes.py` doubts the other reads.
+`unheard_sets.py` doubts the other reads.
 """
 
 from __future__ import annotations
@@ -14,25 +14,26 @@ from __future__ import annotations
 import _pickle
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from functools import cache, partial
 from opcode import opmap
 from threading import get_ident
 from types import CodeType, FrameType
 from typing import Any
+from weakref import WeakKeyDictionary, WeakValueDictionary
+
+# The papers' protocols never listen. And if ctypes is loaded before the barrier is first raised,
+# the barrier must assume that the host has opened C libraries with it.
+lazy import ctypes
 
 from roamcheck import native
 from roamcheck.nodes.analysis.bytecode import CONSTANT_LOADS
-from roamcheck.nodes.analysis.operands import Operands, operands_in
 from roamcheck.nodes.analysis.usage import Read
 from roamcheck.nodes.errors import UsageError, require_ctypes
-from roamcheck.nodes.guards.interception import force_attribute
 from roamcheck.nodes.recording import untraced
 from roamcheck.nodes.support import observer
+from roamcheck.nodes.support.native_types import force_attribute
 from roamcheck.nodes.support.per_thread import PerThread
-
-with suppress(ImportError):  # the papers' protocols load this module, but never listen
-    import ctypes
+lazy from roamcheck.nodes.analysis.operands import Operands, operands_in
 
 # A listener gets a set of at least two members, the frame that reads it, and the kind of read. It
 # returns an iterator in the order to use, or None to keep Python's order.
@@ -44,6 +45,11 @@ ITER_SLOT = 62  # CPython's Py_tp_iter
 POSITIVE_SLOT = 32  # Py_nb_positive
 ITER_WORD = 25  # the index of `tp_iter` in a type object, in words after the object header
 UNKNOWN_LAYOUT = "roamcheck cannot observe the order of sets in this build of Python"
+# The `functools.cache` functions under test, by the address of their code.
+CACHES = WeakValueDictionary[int, Any]()
+# By function, the lines at which `unheard_sets.py` has seen a read that no listener could hear.
+UNHEARD_LINES = WeakKeyDictionary[CodeType, set[int]]()
+OUTDATED: list[Any] = []  # see `outdate_caches`
 
 
 def heard[T](listener: SetListener | None, function: Callable[..., T], *arguments: Any) -> T:
@@ -51,11 +57,23 @@ def heard[T](listener: SetListener | None, function: Callable[..., T], *argument
     install()
     outer = listen(listener)
     try:
-        # A debugger suspends the observer's events at its prompt, and `call_tracing` resumes them.
-        result: T = sys.call_tracing(function, arguments)
-        return result
+        return function(*arguments)
     finally:
         listen(outer)
+        while OUTDATED:
+            OUTDATED.pop().cache_clear()
+
+
+def outdate_caches(frame: FrameType | None) -> None:
+    """Have `heard` empty the cache of each function that is running, from `frame` outwards.
+
+    Each real process has its own cache. So the result of one order must answer neither the rerun in
+    another order, nor another node.
+    """
+    while CACHES and frame is not None and frame.f_code is not heard.__code__:
+        if (function := CACHES.get(id(frame.f_code))) is not None:
+            OUTDATED.append(function)
+        frame = frame.f_back
 
 
 def chosen_order(members: Any, frame: FrameType, read: Read) -> Iterator[Any] | None:
@@ -81,6 +99,12 @@ def install() -> None:
         if not extension.hear_set_reads(sorted, _pickle.dumps, kinds):
             raise UsageError(UNKNOWN_LAYOUT)
     observer.stand_by(plan_unpacking)
+
+
+def require_heard() -> None:
+    """Raise UsageError if `[*s]` may have gone unheard, since another tool has taken our events."""
+    if install.cache_info().currsize and not observer.is_intact():
+        raise UsageError(observer.EVENTS_LOST)
 
 
 # ---- `[*s]`, `(*s,)` and `f(x, *s)` --------------------------------------------------------------

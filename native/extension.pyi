@@ -1,6 +1,7 @@
 """The types of extension.pyx and the files that it includes."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator
+from types import FrameType
 from typing import Any
 
 import numpy as np
@@ -69,6 +70,7 @@ class QuickEncoder:
     def is_copy(self, first: object, second: object) -> bool: ...
 
 # guards.pxi
+def stack_values(frame: FrameType, height: int, count: int) -> list[Any]: ...
 def has_only_serials(encoding: str, serials: set[str]) -> bool: ...
 def may_hold(
     modules: Iterable[object], addresses: Collection[int], kind: type, /

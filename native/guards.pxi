@@ -141,3 +141,14 @@ def has_only_serials(str encoding not None, set serials not None):
             return False
         start = encoding.find("\0", end)
     return True
+
+
+def stack_values(frame, Py_ssize_t height, Py_ssize_t count):
+    """Do as `Operands.read` in nodes/analysis/operands.py does, which explains the layout."""
+    cdef size_t* words = (<size_t**>(<char*><PyObject*>frame + sizeof(PyObject)))[1]
+    cdef size_t word
+    values = []
+    for word in words[height - count : height]:
+        if word & 3 != 3 and word & ~<size_t>3:
+            values.append(<object><PyObject*>(word & ~<size_t>3))
+    return values

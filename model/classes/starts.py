@@ -6,8 +6,8 @@ set, and never need this module.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
-from itertools import product
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from itertools import islice, product
 from math import prod
 from typing import NamedTuple
 
@@ -46,7 +46,7 @@ def node_starts(table: LocalStateTable, definition: NodeDefinition) -> Starts:
         results = all_choices(call, run, run(()))  # a constructor's only choices are set orders
         built.runs = len(results)
         if len({*map(result_key, results)}) > 1:
-            table.sampled |= table.sampled_now
+            table.doubt(table.sampled_now, results)
         return results
 
     seen = BuiltOrders(member_order(definition))
@@ -57,7 +57,7 @@ def node_starts(table: LocalStateTable, definition: NodeDefinition) -> Starts:
             construct, result_key, seen, results, may_branch=True, is_thorough=is_thorough
         )
         results = found.results
-        table.sampled |= found.doubted
+        table.doubt(found.doubted, results)
         table.unsettled |= found.unsettled
     states = []
     for result in filter(None, results):
@@ -69,20 +69,20 @@ def node_starts(table: LocalStateTable, definition: NodeDefinition) -> Starts:
 
 def network_starts(
     table: LocalStateTable, starts: Mapping[str, Starts], key: Callable[[LocalState], Hashable]
-) -> Iterator[dict[str, LocalState]]:
-    """Yield each choice of a state for every node. States with the same `key` count as one.
+) -> list[dict[str, LocalState]]:
+    """Return each choice of a state for every node. States with the same `key` count as one.
 
-    If there are too many choices, only one node's state varies, and the other nodes get a warning.
+    If there are too many choices, only one node at a time departs from its first state.
     """
-    options = {}
+    options: dict[str, list[LocalState]] = {}
     for name, each in starts.items():
         distinct: dict[Hashable, LocalState] = {}
         for state in each.states:
             distinct.setdefault(key(state), state)
         options[name] = [*distinct.values()]
-    if prod(map(len, options.values())) > MAX_STARTS:
-        for name in [name for name in options if options[name][1:]][1:]:
-            del options[name][1:]
-            table.sampled |= starts[name].places
-    for states in product(*options.values()):
-        yield dict(zip(options, states, strict=True))
+    if prod(map(len, options.values())) <= MAX_STARTS:
+        return [dict(zip(options, each, strict=True)) for each in product(*options.values())]
+    table.unsettled.update(*(starts[name].places for name in options if options[name][1:]))
+    first = {name: states[0] for name, states in options.items()}
+    others = (first | {name: state} for name in options for state in options[name][1:])
+    return [first, *islice(others, MAX_STARTS - 1)]

@@ -124,9 +124,9 @@ def origin_of(namespace: Mapping[str, Any]) -> Origin:
     name = str(namespace.get("__name__"))
     file = namespace.get("__file__")
     # The cached origin is valid while the module keeps its `__spec__`. Editing a file changes
-    # nothing that runs until the next import or reload, which makes a new spec.
-    if (spec := namespace.get("__spec__")) is None:
-        return classify(name, file)
+    # nothing that runs until the next import or reload, which makes a new spec. A module without a
+    # spec is told by the object that names its file.
+    spec = namespace.get("__spec__")
     known = ORIGINS.get(name)
     if known is None or known[0] is not spec or known[1] is not file:
         known = ORIGINS[name] = spec, file, classify(name, file)

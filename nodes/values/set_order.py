@@ -12,7 +12,7 @@ from enum import IntEnum, auto
 from itertools import islice
 from math import prod
 from types import FrameType
-from typing import Any
+from typing import Any, Self
 
 from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.errors import ModelError
@@ -35,6 +35,7 @@ from .sets import CHOICE_SETS, ORDERS, PLAIN_SETS, SetOrders, has_fixed_hash, ma
 
 MAX_ORDERS = 120  # all orders of five members
 MAX_PROPERTY_ORDERS = 1_000  # of six; unlike a handler's, these orders add no states
+SAMPLED_ORDERS = 24  # of a property in a hunt, besides the rotations
 MAX_CACHED_VIEWS = 10_000
 SORT_OR_LIST = "iterate over sorted(...) if the members can be compared, or else use a list"
 
@@ -81,11 +82,13 @@ class Schedule(SetOrders):
         self.origins: dict[int, tuple[Any, int]] = {}
         self.iterated: set[tuple[str, int]] = set()  # the encoding and origin of each set
 
-    def run[T](self, call: Callable[[], T]) -> T:
-        """Return `call()`, during which sets iterate as this schedule says."""
+    def run[T](self, call: Callable[..., T], *arguments: Any) -> T:
+        """Return `call(*arguments)`, during which sets iterate as this schedule says."""
         token = ORDERS.set(self)
         try:
-            return call() if self.built is Built.UNHEARD else heard(self.hear, call)
+            if self.built is Built.UNHEARD:
+                return call(*arguments)
+            return heard(self.hear, call, *arguments)
         finally:
             ORDERS.reset(token)
 
@@ -128,7 +131,7 @@ class Schedule(SetOrders):
     def only_broadcasts(self) -> bool:
         return all(usage is Usage.BROADCAST for _, usage, _ in self.loops)
 
-    def variant(self, choices: tuple[int, ...] = (), **keywords: Any) -> Schedule:
+    def variant(self, choices: tuple[int, ...] = (), **keywords: Any) -> Self:
         """Return a schedule like this one, with other choices."""
         keywords.setdefault("built", Built.ORDERED if self.built is Built.NOTED else self.built)
         return type(self)(
@@ -302,11 +305,10 @@ def decisive_result[T](call: Callable[[], T], seeks_true: bool | None) -> T:
         enumeration = Enumeration(first)
         if first is not native and ((other := first.run(call)) is True) is not (result is True):
             return enumeration, [other]
-        if prod(first.widths) <= MAX_PROPERTY_ORDERS and enumeration.places({Usage.UNKNOWN}):
-            guards = ACTIVE.value
-            enumeration.limit = (
-                MAX_ORDERS if guards and guards.samples_set_orders else MAX_PROPERTY_ORDERS
-            )
+        if (guards := ACTIVE.value) is not None and guards.samples_set_orders:
+            enumeration.limit = SAMPLED_ORDERS
+        elif prod(first.widths) <= MAX_PROPERTY_ORDERS and enumeration.places({Usage.UNKNOWN}):
+            enumeration.limit = MAX_PROPERTY_ORDERS
         others = (schedule.run(call) for schedule in enumeration)
         return enumeration, [*islice((r for r in others if (r is True) is not (result is True)), 1)]
 

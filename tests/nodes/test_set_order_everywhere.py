@@ -400,7 +400,7 @@ def test_constructors_that_only_fill_a_dict_add_no_state(check):
 
 
 @pytest.mark.parametrize(
-    ("names", "starts", "is_doubted"), [("abc", 6**3, False), ("abcd", 6, True)]
+    ("names", "starts", "is_doubted"), [("abc", 6**3, False), ("abcd", 1 + 4 * 5, True)]
 )
 def test_constructors_multiply_the_initial_states_up_to_a_limit(names, starts, is_doubted, check):
     result, _ = check(PRELUDE + CONSTRUCTOR.format("list(KINDS)", names))

@@ -15,6 +15,7 @@ from typing import Any
 from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.guards.functions import FunctionGuards
+from roamcheck.nodes.support.per_thread import PerThread
 from roamcheck.nodes.values.identity import canonical, identity
 from roamcheck.nodes.values.set_order import Built, Enumeration, Schedule
 from roamcheck.nodes.values.set_slots import outdate_caches, plain_iterator
@@ -27,15 +28,14 @@ ONE_ORDER = (
     "the order of a set at {} changes a result, but only its sorted order is checked; iterate over"
     " sorted(...) to state that order"
 )
+RETURNED = PerThread[object]()  # the latest set that a function of the user's has returned
 
 
 class SortedOrders(Schedule):
-    """Orders every set that a variant's call reads. Without choices, the order is sorted."""
+    """Orders the sets that a variant's call reads. Without choices, the order is sorted."""
 
     def hear(self, source: Any, frame: FrameType, read: int) -> Iterator[Any] | None:
-        # A bundled function may have got the set from the user's.
-        is_bundled = str(frame.f_globals.get("__name__")).startswith("roamcheck.spec.")
-        if not is_bundled and not works_for_model(frame):
+        if not (is_from_user(source, frame) if is_bundled(frame) else works_for_model(frame)):
             return None
         members = [*plain_iterator(source)]
         usage = usage_of(frame, members, read)
@@ -51,6 +51,26 @@ class SortedOrders(Schedule):
         return id(source), *map(id, members)
 
 
+def is_bundled(frame: FrameType) -> bool:
+    return str(frame.f_globals.get("__name__")).startswith("roamcheck.spec.")
+
+
+def is_from_user(source: Any, frame: FrameType) -> bool:
+    """Return whether a set that a bundled function reads has come from the user's code.
+
+    That code may have returned it, or passed it in. No result depends on the order of the others.
+    """
+    if source is RETURNED.value:
+        return True
+    while frame.f_back and is_bundled(frame.f_back):
+        frame = frame.f_back
+    if frame.f_back is None or not works_for_model(frame.f_back):
+        return False
+    code = frame.f_code
+    parameters = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
+    return any(frame.f_locals.get(name) is source for name in parameters)
+
+
 class VariantOrders:
     """Runs the calls of one variant. `unrecorded` makes a call without leaving any record of it."""
 
@@ -58,6 +78,7 @@ class VariantOrders:
         self.guards = guards
         self.unrecorded = unrecorded
         self.is_running = False
+        self.sorted = SortedOrders(built=Built.NUMBERS)  # reused until a call reads a set
         self.repeats = 0
         self.doubted: set[str] = set()
 
@@ -68,17 +89,22 @@ class VariantOrders:
         the handler's result is the same.
         """
         if self.is_running:
-            return function(*arguments)
-        call = partial(function, *arguments)
-        first = SortedOrders(built=Built.NUMBERS)
+            result = function(*arguments)
+            if issubclass(type(result), set | frozenset):
+                RETURNED.value = result
+            return result
+        first = self.sorted
         self.is_running = True
         try:
-            result = first.run(call)
-            if first.widths and not self.doubted.issuperset(p for p, _, _ in first.loops):
+            result = first.run(function, *arguments)
+            if first.loops and not self.doubted.issuperset(p for p, _, _ in first.loops):
+                call = partial(function, *arguments)
                 self.guards.repeat(self.unrecorded, (self.compare, first, call, result))
             return result
         finally:
             self.is_running = False
+            if first.loops:
+                self.sorted = first.variant()
 
     def compare(self, first: Schedule, call: Callable[[], object], result: object) -> None:
         """Repeat a call in other orders than `first`, and doubt its places if a result differs."""

@@ -8,9 +8,10 @@ starts again under the guards, which judge the property as a check does.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterator
 from copy import copy
-from functools import cached_property
+from functools import cached_property, partial
+from itertools import islice
 from random import Random
 from types import FrameType
 from typing import Any
@@ -18,15 +19,14 @@ from typing import Any
 from roamcheck.checker.core.live.executor import NeedsGuards
 from roamcheck.model.runtime.live import RandomSource
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.values.set_order import Built, Enumeration, Schedule
+from roamcheck.nodes.values.set_order import SAMPLED_ORDERS, Built, Enumeration, Schedule
 from roamcheck.nodes.values.set_slots import heard, outdate_caches
 from roamcheck.nodes.values.sets import works_for_model
 
-MAX_ORDERS = 24  # of one repetition, besides the rotations
-MAX_ROTATED = 12  # the directed links of four nodes; a larger set is costly, so is only reversed
-# The n-th call that reads a set is repeated with a probability of BUDGET / (n * cost), where n
+MAX_WORK = 400  # the members that one repetition may read, after its first orders
+# The n-th call that reads a set is repeated with a probability of BUDGET / (n * work), where n
 # counts up to LAST_RATE. So short runs try nearly every state, and long ones lose little time.
-BUDGET = 64
+BUDGET = 100
 LAST_RATE = 512
 
 
@@ -35,9 +35,9 @@ class PropertyOrders:
 
     def __init__(self, rng: RandomSource) -> None:
         self.run_rng = rng
-        self.size = 0  # of the largest set that the latest call has read
+        self.members = 0  # how many the latest call has read, in all its sets
         self.calls = 0
-        self.cost = 0  # how many evaluations the latest repetition took
+        self.orders = 1  # how many the latest repetition has tried
 
     @cached_property
     def rng(self) -> Random:
@@ -45,37 +45,39 @@ class PropertyOrders:
 
     def hear(self, source: Any, frame: FrameType, read: int) -> None:
         if works_for_model(frame):
-            self.size = max(self.size, len(source))
+            self.members += len(source)
             outdate_caches(frame)
 
     def result(self, call: Callable[..., bool | str], *arguments: Any) -> bool | str:
         """Return `call(*arguments)`. Raises NeedsGuards if another order has another verdict."""
-        self.size = 0
+        self.members = 0
         result = heard(self.hear, call, *arguments)
-        if self.size:
+        if self.members:
             self.calls += 1
-            price = min(self.calls, LAST_RATE) * (self.cost + self.size)
-            if self.calls.bit_count() == 1 or self.rng.random() * price < BUDGET:
-                self.repeat(lambda: call(*arguments), holds=result is True)
+            price = min(self.calls, LAST_RATE) * self.orders * min(self.members, SAMPLED_ORDERS)
+            if self.calls == 1 or self.rng.random() * price < BUDGET:
+                self.repeat(partial(call, *arguments), holds=result is True)
         return result
 
     def repeat(self, call: Callable[[], bool | str], holds: bool) -> None:
         first = Schedule(separates_equal=True, is_property=True, built=Built.NUMBERS)
-        self.cost = 0
-        for schedule in schedules(first):
-            self.cost += 1
+        most = 3 + MAX_WORK // self.members
+        self.orders = 0
+        for schedule in islice(self.schedules(first), most):
+            self.orders += 1
             if verdict(schedule, call) is not holds:
                 places = sorted(place for place, _, _ in first.loops | schedule.loops)
                 raise NeedsGuards(f"a property depends on a set's order at {', '.join(places[:1])}")
 
-
-def schedules(first: Schedule) -> Iterable[Schedule]:
-    """Yield `first`, and then the other orders to try. Run each before taking the next."""
-    yield first
-    if max(first.widths, default=0) > MAX_ROTATED:
-        yield first.variant(is_reversed=True)
-    else:
-        yield from Enumeration(first, MAX_ORDERS)
+    def schedules(self, first: Schedule) -> Iterator[Schedule]:
+        """Yield `first`, and then the other orders to try. Run each before taking the next."""
+        yield first
+        if first.widths:
+            yield first.variant(is_reversed=True)
+            size = max(first.widths)
+            for rotation in self.rng.sample(range(1, size), size - 1):
+                yield first.variant(rotation=rotation)
+            yield from Enumeration(first, SAMPLED_ORDERS)  # these also set two equal sets apart
 
 
 def verdict(schedule: Schedule, call: Callable[[], bool | str]) -> bool | None:

@@ -87,7 +87,7 @@ cdef class FreezerCore:
     cdef public dict links
     cdef public list objects, instance_dicts, unreadable
     cdef public Py_ssize_t depth, copies
-    cdef public bint needs_trial, is_thawable, has_order, has_sets, holds_node
+    cdef public bint needs_trial, is_thawable, has_order, holds_node
     # Parts of `references` and `options`.
     cdef dict code_terms, constants, classes
     cdef bint unordered, ignores_names, has_shared_dicts
@@ -223,9 +223,7 @@ cdef class FreezerCore:
             style = None
         if style is None:
             return self.record(value, layout, name)
-        if base is set or base is frozenset:
-            self.has_sets = True
-        elif (base is dict or base is defaultdict_type) and len(parts) > 3:
+        if (base is dict or base is defaultdict_type) and len(parts) > 3:
             self.has_order = True
         content = self.common_terms(parts)
         if not attributes:

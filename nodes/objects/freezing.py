@@ -35,7 +35,6 @@ class Frozen:
     form: Form
     is_thawable: bool
     has_order: bool  # whether the form records an order that `unordered` would disregard
-    has_sets: bool
     holds_node: bool
     unreadable: str = ""  # the class name of the first object that a lenient form has left out
 
@@ -88,7 +87,6 @@ def freeze(
         form=form,
         is_thawable=is_thawable,
         has_order=freezer.has_order,
-        has_sets=freezer.has_sets,
         holds_node=freezer.holds_node,
         unreadable=freezer.unreadable[0][0][1] if freezer.unreadable else "",
     )

@@ -112,7 +112,6 @@ class Freezer:
         # The flags below describe the value. `freeze` copies them into its result, `Frozen`.
         self.is_thawable = True
         self.has_order = False
-        self.has_sets = False
         self.holds_node = False
 
     def run(self, value: object) -> Form:
@@ -255,7 +254,6 @@ class Freezer:
         """Return the terms of an object's built-in `parts`, sorted if order does not matter."""
         style = layout.adapter.style
         if style == SET:
-            self.has_sets = True
             members = parts
             # In an asyncio `Program`, a set whose order is reproducible keeps that order as part of
             # the state, like a dict.

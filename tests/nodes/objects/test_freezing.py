@@ -303,10 +303,9 @@ def test_frozen_constant_prints_like_its_copy():
     assert format_form(form, references) == "Record(value=Record(value=[1]))"
 
 
-def test_nodes_and_sets_are_reported():
+def test_a_node_inside_a_value_is_reported():
     with_node, with_set = freeze([Node()], References()), freeze([{1}], References())
-    assert (with_node.holds_node, with_node.has_sets) == (True, False)
-    assert (with_set.holds_node, with_set.has_sets) == (False, True)
+    assert (with_node.holds_node, with_set.holds_node) == (True, False)
 
 
 def test_paths_list_each_object_once():

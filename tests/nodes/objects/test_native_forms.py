@@ -26,7 +26,7 @@ pytestmark = pytest.mark.skipif(not native.is_built(), reason="needs the extensi
 Pair = namedtuple("Pair", "left right")
 Level = enum.IntEnum("Level", "LOW HIGH")
 Mode = enum.Flag("Mode", "READ WRITE")
-FINDINGS = ("is_thawable", "needs_trial", "has_order", "has_sets", "holds_node", "unreadable")
+FINDINGS = ("is_thawable", "needs_trial", "has_order", "holds_node", "unreadable")
 OPTIONS = [
     FreezeOptions(),
     FreezeOptions(unordered=True),

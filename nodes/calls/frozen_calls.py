@@ -24,7 +24,13 @@ from roamcheck.nodes.mutation import ACTIVE
 from roamcheck.nodes.outcomes import HandlerCall, Outcome, take_bounded
 from roamcheck.nodes.sends import FIFO, SendOrder
 from roamcheck.nodes.snapshot import Digested, unpack
-from roamcheck.nodes.values.all_orders import call_order_free, node_view, single_result, try_orders
+from roamcheck.nodes.values.all_orders import (
+    call_order_free,
+    node_view,
+    plain_result,
+    single_result,
+    try_orders,
+)
 from roamcheck.nodes.values.identity import (
     SET,
     canonical,
@@ -43,7 +49,7 @@ from roamcheck.nodes.values.set_order import (
     order_error,
 )
 from roamcheck.nodes.values.set_slots import CACHES
-from roamcheck.nodes.values.sets import CHOICE_SETS, PLAIN_SETS
+from roamcheck.nodes.values.sets import CHOICE_SETS, PLAIN_SETS, ReadCounter
 
 from .answers import format_outcomes, parse_outcomes, require_hashable
 from .built_sets import BuiltOrders
@@ -294,12 +300,16 @@ def frozen_timers(node: Any) -> Any:
     encoding = node_identity(node)
     guards = ACTIVE.value
     where = f"{type(node).__name__}.timers()"
-    if guards is None or guards.add_input(encoding):
-        guard = MutationGuard(node, ())
-        BuiltOrders(identity).run(listed_timers, node)  # heard, as in `call_handler`
+    guard = MutationGuard(node, ()) if guards is None or guards.add_input(encoding) else None
+    if SET not in encoding:
+        timers = plain_result(where, listed_timers, node, timers_key)
+    else:
+        if guard is not None:  # the view is a copy, whose changes the guard would miss
+            ReadCounter().run(listed_timers, node)
+        timers = single_result(where, partial(listed_timers, node_view(node)), timers_key)
+    if guard is not None:
         guard.verify(where)
-    view = node_view(node) if SET in encoding else node
-    return single_result(where, partial(listed_timers, view), timers_key)
+    return timers
 
 
 def listed_timers(node: Any) -> Any:

@@ -20,7 +20,7 @@ from .set_order import (
     explores_built_sets,
     order_error,
 )
-from .sets import CHOICE_SETS, PLAIN_SETS
+from .sets import CHOICE_SETS, PLAIN_SETS, ReadCounter
 
 
 def node_view(node: Any) -> Any:
@@ -86,10 +86,19 @@ def call_order_free[T](
     Raises ModelError, naming the call `where`, if `key(result)` differs between the orders.
     """
     if SET not in identity(value):
-        return single_result(where, partial(function, value), key)
+        return plain_result(where, function, value, key)
     call = partial(function, convert_sets(value, CHOICE_SETS))
     result: T = convert_sets(single_result(where, call, key), PLAIN_SETS)
     return result
+
+
+def plain_result[T](
+    where: str, function: Callable[[Any], T], value: Any, key: Callable[[T], Hashable]
+) -> T:
+    """Do as `call_order_free` does, for a value that holds no set."""
+    counter = ReadCounter()
+    result = counter.run(function, value)
+    return single_result(where, partial(function, value), key) if counter.members else result
 
 
 def single_result[T](where: str, call: Callable[[], T], key: Callable[[T], Hashable]) -> T:

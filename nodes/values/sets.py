@@ -29,7 +29,7 @@ from roamcheck.nodes.recording import untraced
 from roamcheck.nodes.support.per_thread import PerThread
 
 from .identity import encoders, identity
-from .set_slots import chosen_order, outdate_caches, plain_iterator
+from .set_slots import chosen_order, heard, outdate_caches, plain_iterator
 
 # The largest set that a `Node`'s handler tries in every order. A larger set is tried only in each
 # rotation and in reverse.
@@ -216,6 +216,24 @@ def reading_node(frame: FrameType) -> int:
             address = id(frame.f_locals.get("self"))
         frame = frame.f_back
     return address
+
+
+class ReadCounter:
+    """Counts the members that a call reads in Python's order. Most calls read no set at all.
+
+    This costs much less than any `SetOrders`.
+    """
+
+    __slots__ = ("members",)
+
+    def run[T](self, function: Callable[..., T], *arguments: Any) -> T:
+        self.members = 0
+        return heard(self.hear, function, *arguments)
+
+    def hear(self, source: Any, frame: FrameType, read: int) -> None:
+        if works_for_model(frame):
+            self.members += len(source)
+            outdate_caches(frame)
 
 
 def may_recur(frame: FrameType) -> bool:

@@ -13,15 +13,13 @@ from copy import copy
 from functools import cached_property, partial
 from itertools import islice
 from random import Random
-from types import FrameType
 from typing import Any
 
 from roamcheck.checker.core.live.executor import NeedsGuards
 from roamcheck.model.runtime.live import RandomSource
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.values.set_order import SAMPLED_ORDERS, Built, Enumeration, Schedule
-from roamcheck.nodes.values.set_slots import heard, outdate_caches
-from roamcheck.nodes.values.sets import works_for_model
+from roamcheck.nodes.values.sets import ReadCounter
 
 MAX_WORK = 400  # the members that one repetition may read, after its first orders
 # The n-th call that reads a set is repeated with a probability of BUDGET / (n * work), where n
@@ -35,7 +33,7 @@ class PropertyOrders:
 
     def __init__(self, rng: RandomSource) -> None:
         self.run_rng = rng
-        self.members = 0  # how many the latest call has read, in all its sets
+        self.reads = ReadCounter()
         self.calls = 0
         self.orders = 1  # how many the latest repetition has tried
 
@@ -43,25 +41,19 @@ class PropertyOrders:
     def rng(self) -> Random:
         return Random(copy(self.run_rng).randrange(2**32))
 
-    def hear(self, source: Any, frame: FrameType, read: int) -> None:
-        if works_for_model(frame):
-            self.members += len(source)
-            outdate_caches(frame)
-
     def result(self, call: Callable[..., bool | str], *arguments: Any) -> bool | str:
         """Return `call(*arguments)`. Raises NeedsGuards if another order has another verdict."""
-        self.members = 0
-        result = heard(self.hear, call, *arguments)
-        if self.members:
+        result = self.reads.run(call, *arguments)
+        if members := self.reads.members:
             self.calls += 1
-            price = min(self.calls, LAST_RATE) * self.orders * min(self.members, SAMPLED_ORDERS)
+            price = min(self.calls, LAST_RATE) * self.orders * min(members, SAMPLED_ORDERS)
             if self.calls == 1 or self.rng.random() * price < BUDGET:
                 self.repeat(partial(call, *arguments), holds=result is True)
         return result
 
     def repeat(self, call: Callable[[], bool | str], holds: bool) -> None:
         first = Schedule(separates_equal=True, is_property=True, built=Built.NUMBERS)
-        most = 3 + MAX_WORK // self.members
+        most = 3 + MAX_WORK // self.reads.members
         self.orders = 0
         for schedule in islice(self.schedules(first), most):
             self.orders += 1

@@ -1,8 +1,8 @@
 """Make the order of a set a choice of the program's step that reads it.
 
-The user's own reads are explored. Nearly every library has sets, whose orders would multiply each
-step, so those keep Python's order, and the verdict says so. `wait_orders.py` has the sets that
-`asyncio.wait` returns.
+The user's own sets are explored, also where a library reads one that it was passed. Nearly every
+library has sets of its own, whose orders would multiply each step. So those keep Python's order,
+and the verdict says so. `wait_orders.py` has the sets that `asyncio.wait` returns.
 """
 
 from __future__ import annotations
@@ -10,6 +10,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from gc import get_referents
+from inspect import CO_VARARGS, CO_VARKEYWORDS
 from math import factorial
 from types import FrameType
 from typing import Any
@@ -25,13 +27,16 @@ from roamcheck.nodes.values.set_slots import install, listen, plain_iterator
 from roamcheck.nodes.values.sets import SetIterator, has_one_order, place_of, usage_of
 
 from .entropy.draws import MAX_COMBINATIONS, RUNNING
-from .runtime.frames import module_of
+from .runtime.frames import is_users, module_of
 from .runtime.task_orders import is_indifferent
 from .wait_orders import MAX_PERMUTED, order_text
 
-# The standard modules that show their caller the order of a set. Others, such as `re` and `enum`,
-# read sets only to fill their caches, so that a repeated step would make other choices.
-HELPERS = {"_weakrefset", "collections", "graphlib", "heapq", "json", "pickle", "statistics"}
+# The standard modules whose objects hold the user's sets. Others, such as `re` and `enum`, read
+# sets only to fill their caches, so that a repeated step would make other choices.
+HOLDERS = {"_weakrefset", "graphlib"}
+CONTAINERS: tuple[type, ...] = (tuple, list, dict, frozendict, type({}.items()), type({}.values()))
+ARGUMENT_DEPTH = 3  # of a set inside an argument, as in `dumps({"rooms": [members]})`
+JOBS = f"{__package__}.runtime.jobs"
 SOME_TASK_ORDERS = (
     f"a set of over {MAX_PERMUTED} tasks in {{}} is tried in some orders only (each task first, and"
     " each two both ways)"
@@ -63,7 +68,7 @@ class StepOrders:
     def hear(self, source: Any, frame: FrameType, read: int) -> Iterator[Any] | None:
         """Return an iterator in the chosen order, or None for Python's. This is a `SetListener`."""
         is_in_step = CURRENT.value is self.effects  # an import is not
-        if not is_in_step or not is_for_user(frame):
+        if not is_in_step or not is_for_user(source, frame):
             return None
         if self.effects.event not in MAY_ORDER:  # it is rerun as a plain node's `__init__` is
             return self.outer and self.outer(source, frame, read)  # type: ignore[no-any-return]
@@ -107,7 +112,26 @@ class StepOrders:
         return by_text[draws.choose([*by_text])]
 
 
-def is_for_user(frame: FrameType) -> bool:
-    while frame.f_back and top_level(module_of(frame)) in HELPERS:
+def is_for_user(source: object, frame: FrameType) -> bool:
+    """Return whether the user's code reads a set, or has passed it to the code that does."""
+    while frame.f_back and module_of(frame) in HOLDERS:
         frame = frame.f_back
-    return origin_of(frame.f_globals) is Origin.USER
+    if is_users(frame) or module_of(frame) == JOBS:  # a job's function may be `list` itself
+        return True
+    while frame.f_back and origin_of(frame.f_back.f_globals) in (Origin.LIBRARY, Origin.STANDARD):
+        frame = frame.f_back
+    # asyncio only waits for the members of a set, and a logger only shows them.
+    is_reader = origin_of(frame.f_globals) in (Origin.LIBRARY, Origin.STANDARD)
+    if not is_reader or top_level(module_of(frame)) == "asyncio":
+        return False
+    if frame.f_back is None or not is_users(frame.f_back):
+        return False
+    code = frame.f_code
+    starred = (code.co_flags & (CO_VARARGS | CO_VARKEYWORDS)).bit_count()
+    names = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount + starred]
+    values = [*map(frame.f_locals.get, names)]
+    for _ in range(ARGUMENT_DEPTH):
+        if any(value is source for value in values):
+            return True
+        values = get_referents(*(value for value in values if type(value) in CONTAINERS))
+    return any(value is source for value in values)

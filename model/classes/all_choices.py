@@ -13,13 +13,16 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.values.set_order import SORT_OR_LIST, order_error
 
-from .calls import MAX_RUNS, Tape, TapedCall
+from .calls import MAX_CHOICES, MAX_RUNS, Tape, TapedCall
+
+SAMPLED_RUNS = 50  # of the set orders in one call, in a hunt
 
 
 def all_choices[T](
     call: HandlerCall,
     run: Callable[[Tape], tuple[TapedCall, T]],
     first: tuple[TapedCall, T],
+    sampled: set[str],
 ) -> Sequence[T]:
     """Run a handler once for each sequence of its choices, and return all the results.
 
@@ -27,18 +30,28 @@ def all_choices[T](
     finished call, which knows the untried options, and a result. The result is None if the handler
     deferred its event by returning LATER. `first` is the value of `run(())`.
 
-    Raises ModelError if there are too many runs, or if the order of a set decides whether the
-    handler must defer.
+    If set orders alone need too many runs, a sample is run, and their places are added to
+    `sampled`. Raises ModelError if other choices need too many, or if the order of a set decides
+    whether the handler must defer.
     """
     tapes: list[Tape] = [()]
     results = []
-    runs = []
+    runs: list[ChoicePath] = []
+    most_orders = SAMPLED_RUNS if first[0].definition.guards.samples_set_orders else MAX_RUNS
     for tape in tapes:  # the list grows during the loop
         finished, result = run(tape) if tape else first
         results.append(result)
         picks = tape + (0,) * (len(finished.widths) - len(tape))
         runs.append(ChoicePath(picks, finished.order_choices, defers=result is None))
         tapes += finished.alternatives()
+        if len(tapes) > most_orders and all(len(r.order_choices) == len(r.picks) for r in runs):
+            sampled.update(place for place, _, _ in finished.loops)
+            # Each loop takes its k-th remaining member, so that every member comes first once.
+            tapes = [(k,) * MAX_CHOICES for k in range(1, max(finished.widths))]
+            results += [run(tape)[1] for tape in tapes]
+            if None in results and any(result is not None for result in results):
+                raise order_error(call, "which decides whether it returns LATER")
+            return results
         if len(tapes) > MAX_RUNS:
             raise ModelError(
                 f"{call} has more than {MAX_RUNS:,} combinations of choices and set orders; choose"

@@ -15,7 +15,6 @@ from roamcheck.nodes.calls.built_sets import BuiltOrders
 from roamcheck.nodes.calls.reordering import in_built_orders
 from roamcheck.nodes.outcomes import HandlerCall
 
-from .all_choices import all_choices
 from .calls import NodeDefinition, NodeFailure, Tape, member_order, with_orders
 from .table import Derivation, LocalState, LocalStateTable, Ran, Result, result_key
 
@@ -43,7 +42,7 @@ def node_starts(table: LocalStateTable, definition: NodeDefinition) -> Starts:
             return effects, result
 
         table.sampled_now.clear()
-        results = all_choices(call, run, run(()))  # a constructor's only choices are set orders
+        results = table.all_results(call, run, run(()))  # its only choices are set orders
         built.runs = len(results)
         if len({*map(result_key, results)}) > 1:
             table.doubt(table.sampled_now, results)

@@ -405,3 +405,55 @@ def test_constructors_that_only_fill_a_dict_add_no_state(check):
 def test_constructors_multiply_the_initial_states_up_to_a_limit(names, starts, is_doubted, check):
     result, _ = check(PRELUDE + CONSTRUCTOR.format("list(KINDS)", names))
     assert (result.stats.states, bool(result.warnings)) == (2 * starts, is_doubted)
+
+
+def test_a_scope_has_the_initial_states_of_each_graph(tmp_path):
+    (path := tmp_path / "parents.py").write_text("""
+from roamcheck import Network, Node
+class A(Node):
+    def __init__(self, near): self.near, self.parent = near, [*set(near), None][0]
+    def start(self): self.broadcast(self.near, 0)
+    def receive(self, sender, message): pass
+def is_near(a: A, net): return a.parent is None or (a.name, a.parent) in net.links
+def is_least(a: A): return a.parent == min(a.near, default=None)
+def model(graph):
+    return Network({n: A(near) for n, near in graph.items()}, graph, always=[is_near, is_least])
+""")
+    assert roamcheck.check(path, nodes=3, properties=["is_near"]).ok
+    assert roamcheck.check(path, nodes=3, properties=["is_least"]).exit_code == 1
+
+
+@pytest.mark.parametrize(("table", "is_doubted"), [("list", True), ("dict.fromkeys", False)])
+@pytest.mark.parametrize("node", ["Frozen()", "A(Ring())"])
+def test_a_method_that_the_models_function_runs_is_doubted_if_its_order_shows(
+    node, table, is_doubted, tmp_path
+):
+    (path := tmp_path / "rings.py").write_text(f"""{PRELUDE}
+class Ring:
+    def __init__(self): self.order = {table}(KINDS)
+@dataclass(frozen=True)
+class Frozen:
+    ring: Any = ()
+    def __post_init__(self):
+        ring = {table}(KINDS)
+        object.__setattr__(self, "ring", (frozendict if type(ring) is dict else tuple)(ring))
+    def receive(self, sender, message): return self
+class A(Node):
+    def __init__(self, ring): self.ring = ring
+    def receive(self, sender, message): pass
+def model(): return Network({{n: {node} for n in set("ab")}}, moves=[Inject("a", 0)])
+""")
+    assert [each.code for each in roamcheck.check(path).warnings] == ["set-order"] * is_doubted
+
+
+def test_a_built_set_of_objects_that_are_hashed_by_address_is_explored(check):
+    body = "return next(iter({Peer(p) for p in sorted(s)})).name"
+    peer = "class Peer:\n    def __init__(self, name): self.name = name\n"
+    result, _ = check(model("class node", body) + peer)
+    assert result["same"].failed
+
+
+def test_too_many_orders_of_stored_sets_are_sampled(check):
+    body = "return len([p for t in (s, s - {'w'}, s - {'x'}, s - {'y'}, s - {'z'}) for p in t])"
+    result, _ = check(model("class node", body, members="wxyz"))
+    assert (result.lenient["same"].status, result.warnings[0].code) == ("holds", "set-order")

@@ -109,10 +109,13 @@ def test_live_runs_choose_too(run, options, first, tmp_path):
         "lists = map(list, [set('ab')])\nself.result = next(lists)",
         "self.result = []\nfor x in set('ab'): await asyncio.sleep(1); self.result += x",
         "self.result = [*collections.Counter(set('ab'))]",
+        "self.result = await asyncio.to_thread(list, set('ab'))",
+        "self.result = urllib.parse.urlencode({'k': set('ab')}, doseq=True)",
+        "self.result = json.dumps({'k': [set('ab')]}, default=list)",
     ],
 )
 def test_indirect_reads_are_explored(body, tmp_path):
-    assert ends(f"import collections, itertools\n{body}", tmp_path) == 2
+    assert ends(f"import collections, itertools, json, urllib.parse\n{body}", tmp_path) == 2
 
 
 def test_a_set_that_changes_while_its_loop_awaits_still_raises(tmp_path):

@@ -18,7 +18,7 @@ class Lister(Program):
     order = ""
 
     async def main(self):
-        self.order = str(hash("letters"))
+        self.order = str(hash(frozenset("letters")))
 
 def empty(node):
     return not node.order

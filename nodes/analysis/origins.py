@@ -125,11 +125,14 @@ def origin_of(namespace: Mapping[str, Any]) -> Origin:
     file = namespace.get("__file__")
     # The cached origin is valid while the module keeps its `__spec__`. Editing a file changes
     # nothing that runs until the next import or reload, which makes a new spec. A module without a
-    # spec is told by the object that names its file.
+    # spec is told by the object that names its file, unless it was a library: it may have been run
+    # again after an edit.
     spec = namespace.get("__spec__")
     known = ORIGINS.get(name)
     if known is None or known[0] is not spec or known[1] is not file:
         known = ORIGINS[name] = spec, file, classify(name, file)
+    elif spec is None and known[2] is Origin.LIBRARY:
+        return classify(name, file)
     return known[2]
 
 

@@ -14,6 +14,7 @@ from typing import Any
 from roamcheck.model.network import Network
 from roamcheck.nodes.calls.built_sets import BuiltOrders
 from roamcheck.nodes.class_node import Blueprint
+from roamcheck.nodes.support.tracers import tracer_restored
 from roamcheck.nodes.values.set_order import sample_warnings
 from roamcheck.nodes.values.sets import reading_node
 from roamcheck.nodes.warning_codes import CodedWarning
@@ -30,6 +31,7 @@ class MethodOrders(BuiltOrders):
         return super().hear(source, frame, read) if reading_node(frame) else None
 
 
+@tracer_restored()
 def built_with_warnings(build: Callable[[], Network]) -> tuple[Network, list[CodedWarning]]:
     """Return `build()`, and warnings if another order of a method's sets gives other nodes."""
     seen = MethodOrders(repr)

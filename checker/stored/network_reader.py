@@ -203,7 +203,7 @@ class NetworkRecording(Recording):
     def hash_seed_caveat(self) -> str | None:
         """Return a warning if the file may have been written under another hash seed.
 
-        That matters only for asyncio programs, which iterate over sets in Python's own order.
+        That matters only for asyncio programs, whose libraries read sets in the order of hashes.
         """
         if not self.is_summarized or self.inputs.get("sample_hash") == sample_hash():
             return None

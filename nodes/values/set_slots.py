@@ -202,5 +202,6 @@ plain_iterator: Callable[[Any], Iterator[Any]] = slotless_iterator  # unheard, i
 if native.is_built():
     from roamcheck.native import extension
 
-    listen, listener = extension.listen, extension.listener
+    listen = extension.listen
+    listener = extension.listener
     plain_iterator = extension.plain_iterator

@@ -14,6 +14,7 @@ import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import cache, lru_cache
+from importlib.util import module_from_spec
 from types import CodeType, ModuleType
 
 from roamcheck.spec.protocols import ALGORITHMS, MODULES, Protocol
@@ -75,10 +76,9 @@ def recompile(
     compiled = {}
     scope = {**vars(builtins), **(extra_builtins or {})}
     for name, original in ALGORITHMS.items():
-        copy = ModuleType(original.__name__, original.__doc__)
-        vars(copy).update(
-            __package__=original.__package__, __file__=original.__file__, __builtins__=scope
-        )
+        assert original.__spec__ is not None
+        copy = module_from_spec(original.__spec__)
+        vars(copy)["__builtins__"] = scope
         transformed = transform(name, source(name))
         exec(_compile(transformed, str(original.__file__)), vars(copy))
         compiled[name] = copy

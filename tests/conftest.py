@@ -5,13 +5,13 @@ import signal
 import sys
 
 import pytest
-from hypothesis import settings
+from hypothesis import given, settings, strategies
 
 from roamcheck.nodes.support import observer
 from roamcheck.nodes.support.tracers import is_own_tracer
-from support.durations import report_durations
+from support import costs
 from support.libraries import mark_library_rows
-from support.outside import find_program
+from support.outside import find_program, mark_tlc_rows
 from support.tables import fail_if_drawn, mark_undrawn_rows
 
 # A shell starts background jobs with these signals ignored, and subprocesses inherit that.
@@ -23,6 +23,12 @@ if hasattr(signal, "SIGHUP"):
 settings.register_profile("fast", deadline=None, derandomize=True, max_examples=25)
 settings.register_profile("random", deadline=None, derandomize=False, max_examples=50)
 settings.load_profile("fast")
+
+
+@settings(max_examples=1, database=None)
+@given(strategies.none())
+def start_hypothesis(_):
+    """Have Hypothesis register its generator. It warns if `gc.freeze` hides what refers to that."""
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -117,9 +123,26 @@ def connect_url(tmp_path_factory):
         yield url
 
 
+def pytest_addoption(parser):
+    parser.addoption("--record-costs", action="store_true", help="Write tests/costs.toml.")
+
+
+def pytest_ignore_collect(collection_path, config):
+    """Import no file that cannot have a row of `make check`, or of `make check-libraries`."""
+    selection = config.getoption("markexpr")
+    if not collection_path.match("test_*.py"):
+        return None
+    if selection.startswith("quick and"):
+        return not costs.may_have_quick_rows(collection_path) or None
+    if selection == "library":  # the other files need other releases of those libraries
+        return b"support.libraries" not in collection_path.read_bytes() or None
+    return None
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_collection():
     """Exempt the imported modules and collected tests from garbage collection, which saves time."""
+    start_hypothesis()
     gc.disable()
     try:
         return (yield)
@@ -132,6 +155,9 @@ def pytest_collection():
 def pytest_collection_modifyitems(items):
     mark_library_rows(items)
     mark_undrawn_rows(items)
+    mark_tlc_rows(items)
+    costs.mark_quick_rows(items)
+    costs.put_dear_files_first(items)
 
 
 def pytest_runtest_setup(item):
@@ -151,4 +177,6 @@ def pytest_runtest_call(item):
 
 def pytest_terminal_summary(terminalreporter, config):
     if config.getoption("xmlpath"):  # as in the Makefile, whose runs record every duration there
-        report_durations(terminalreporter)
+        costs.report_costs(terminalreporter)
+    if config.getoption("record_costs"):
+        costs.record_costs(terminalreporter)

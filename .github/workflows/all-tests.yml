@@ -12,13 +12,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    # A folder runs in one process, and the slow rows of tests/formal alone take about 50 CPU minutes.
-    # No shard has been timed on a runner, so the limit is generous.
-    timeout-minutes: 240
-    strategy:
-      fail-fast: false
-      matrix:
-        shard: [1, 2, 3, 4]
+    timeout-minutes: 240 # no runner has been timed, so the limit is generous
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
@@ -28,9 +22,9 @@ jobs:
           cache-dependency-path: pyproject.toml
       # The runner has Chromium already.
       - run: sudo apt-get update -q && sudo apt-get install -y -q mosquitto redis-server spin
-      - run: make check-all SHARD=${{ matrix.shard }}/4
+      - run: make check-all
       - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
         with:
-          name: durations-${{ matrix.shard }}
+          name: durations
           path: build/durations/

@@ -13,10 +13,6 @@ jobs:
   test:
     runs-on: ubuntu-latest
     timeout-minutes: 45
-    strategy:
-      fail-fast: false
-      matrix:
-        half: [core, features]
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
@@ -24,7 +20,7 @@ jobs:
           python-version-file: .python-version
           cache: pip
           cache-dependency-path: pyproject.toml
-      - run: bash .ci/run ${{ matrix.half }}
+      - run: bash .ci/run
 
   windows:
     runs-on: windows-latest

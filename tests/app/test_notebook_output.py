@@ -11,7 +11,6 @@ import pytest
 
 from roamcheck import Network, Node, check
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
-from support.spark_cluster import CLUSTER_MARKS
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "variant.ipynb"
 MARKUP = '<script><img src="x">'
@@ -85,8 +84,6 @@ def test_a_state_shows_its_nodes(kind, text):
 
 @pytest.mark.slow
 class TestOnSpark:
-    pytestmark = CLUSTER_MARKS
-
     def test_the_example_goes_from_a_counterexample_to_curves(self, connect_url, monkeypatch):
         """The cells are plain Python, so they need no kernel, and can share the tests' server."""
         names = {"__name__": "__main__"}

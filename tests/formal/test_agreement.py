@@ -15,7 +15,8 @@ pytestmark = pytest.mark.usefixtures("tlc_jar")
 @pytest.fixture(scope="module")
 def graphs(request, tlc_jar):
     """Return TLC's graphs for the selected rows of CI_CASES, which can then share two JVMs."""
-    rows = [row for row in request.session.items if "graphs" in row.fixturenames]
+    rows = [row for row in request.session.items if row.path == request.path]
+    rows = [row for row in rows if "graphs" in row.fixturenames]
     return tlc.graphs([row.callspec.params["case"] for row in rows])
 
 

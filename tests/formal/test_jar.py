@@ -1,14 +1,11 @@
 """The set-up keeps only a jar with the expected hash, and says how to go on without one."""
 
-import os
-import subprocess
 from hashlib import sha256
 from zipfile import ZipFile
 
 import pytest
 
 from formal import jar
-from formal.case import ROOT
 
 CONTENTS = b"not really a jar"
 
@@ -65,28 +62,3 @@ def test_a_named_jar_must_exist_and_may_be_any_version(index, monkeypatch):
     jar.set_up()
     assert jar.jar_path() == own
     assert not jar.DOWNLOADED.exists()
-
-
-@pytest.mark.needs("make")
-@pytest.mark.parametrize(
-    ("target", "skip", "expected"),
-    [
-        ("check-formal", "", ["set-up", "tests"]),
-        ("check-formal", "spin,tlc", ["tests"]),  # they skip themselves
-        ("check-rest", "", ["set-up", "tests"]),
-        ("check-features", "", ["set-up", "tests"]),
-        ("check-all", "", ["set-up", "tests"]),
-        ("check-core", "", []),
-        ("check", "", []),
-    ],
-)
-def test_make_sets_tlc_up_just_where_it_runs_this_folder(target, skip, expected):
-    command = ["make", "--dry-run", target]
-    environment = {"PATH": os.environ["PATH"], "ROAMCHECK_SKIP": skip}
-    lines = subprocess.check_output(command, cwd=ROOT, env=environment, text=True).splitlines()
-    done = [
-        "set-up" if "jar.py" in line else "tests"
-        for line in lines
-        if "formal/jar.py" in line or ("/pytest " in line and "tests/formal" in line)
-    ]
-    assert done == expected

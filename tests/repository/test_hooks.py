@@ -79,7 +79,6 @@ def test_every_method_of_the_programs_runtime_is_a_hook():
     assert vars(type(Program.__runtime__)).keys() <= declared
 
 
-@pytest.mark.xdist_group("hooks")
 def test_each_marked_method_overrides_one():
     marked = [(kind, name) for kind, node in subclasses() for name in marked_methods(node)]
     assert marked
@@ -90,7 +89,6 @@ def test_each_marked_method_overrides_one():
     ] == []
 
 
-@pytest.mark.xdist_group("hooks")
 def test_no_hook_is_a_class_attribute_which_cannot_be_marked():
     assert (
         [

@@ -1,5 +1,6 @@
-"""The commands of `make sweep` stay valid, and only errors make the target fail."""
+"""The commands of `make sweep` stay valid, and only errors make its script fail."""
 
+import os
 import shlex
 import subprocess
 from pathlib import Path
@@ -10,7 +11,7 @@ import pytest
 from roamcheck.checker.sweeps.comparison.stages import Stages
 from support.commands import roamcheck
 
-MAKEFILE = Path(__file__).parents[2] / "Makefile"
+SCRIPT = Path(__file__).parents[2] / "examples/sweep.sh"
 # Logs its arguments. `sweep` writes the totals, and exits with the given code, like `report`.
 # The measurement of delivery has no totals and no violations.
 STAND_IN = """#!/bin/sh
@@ -25,17 +26,16 @@ test "$totals" = build/sweep/{failed}.json && echo '{{"failed": [{{"error": "x"}
 exit {code}
 """
 
-pytestmark = pytest.mark.needs("make")
+pytestmark = pytest.mark.needs("bash")
 
 
-def make_sweep(folder, *variables, code=1, failed=None):
-    """Run the target without installing, and return its result and its calls of roamcheck."""
+def make_sweep(folder, protocol="mft-pubsub-r", code=1, failed=None):
+    """Run the script, and return its result and its calls of roamcheck."""
     (folder / "roamcheck").write_text(STAND_IN.format(code=code, failed=failed))
     (folder / "roamcheck").chmod(0o755)
-    command = ["make", "-s", "-f", MAKEFILE, "-o", ".venv/installed-for-sweep", "sweep", "BIN=."]
-    result = subprocess.run(
-        [*command, *variables], cwd=folder, capture_output=True, text=True, check=False
-    )
+    command = ["bash", SCRIPT, protocol, "build/sweep"]
+    environment = {"PATH": f"{folder}:{os.environ['PATH']}"}
+    result = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True)
     return result, [shlex.split(line) for line in (folder / "calls").read_text().splitlines()]
 
 
@@ -58,8 +58,15 @@ def test_errors_fail_the_target_but_violations_do_not(tmp_path, code, failed, su
     assert result.stdout.endswith("build/sweep/loss.html\n") == succeeds
 
 
+def test_an_earlier_study_is_left_alone(tmp_path):
+    _, calls = make_sweep(tmp_path)
+    again, all_calls = make_sweep(tmp_path)
+    assert (again.returncode, all_calls) == (2, calls)
+    assert "build/sweep exists already" in again.stderr
+
+
 def test_a_variant_takes_the_place_of_the_repair(tmp_path):
-    _, calls = make_sweep(tmp_path, "PROTOCOL=my variant.py")
+    _, calls = make_sweep(tmp_path, "my variant.py")
     for call in calls:
         if call[0] == "sweep":
             protocols = [call[k + 1] for k, word in enumerate(call) if word == "--protocol"]

@@ -15,7 +15,6 @@ KINDS = "--kinds=migrate --kinds=merge --kinds=link-down,merge"
 
 
 @pytest.mark.slow
-@pytest.mark.xdist_group("spark")
 def test_the_query_counts_the_runs_that_merged(tmp_path):
     blocks = re.findall(r"```python\n(.*?)```", GUIDE.read_text(encoding="utf-8"), re.DOTALL)
     (query,) = (block for block in blocks if "move_counts" in block)

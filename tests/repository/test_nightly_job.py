@@ -42,7 +42,6 @@ def arguments_on(date, script):
 
 
 @pytest.mark.slow
-@pytest.mark.xdist_group("spark")
 def test_the_nightly_job_gates_compares_and_repeats_a_failure(tmp_path):
     section = GUIDE.read_text(encoding="utf-8").split("## A nightly job")[1].split("\n## ")[0]
     script, query, test = re.findall(r"```\w+\n(.*?)```", section, re.DOTALL)

@@ -1,4 +1,4 @@
-"""CI runs each folder once, samples tables alike, and skips nothing unless it is told to."""
+"""Each row has a tier, tables are sampled alike, and CI skips nothing unless it is told to."""
 
 import re
 import subprocess
@@ -8,6 +8,7 @@ from shutil import which
 
 import pytest
 
+from support import costs
 from support.outside import INSTALLED_BY_CI
 from support.sources import files_in
 from support.tables import draw, sample
@@ -127,27 +128,42 @@ def test_ci_hides_its_programs_from_make_check_only(tmp_path, program):
     assert done.stdout.splitlines() == ["check 127", "check-rest 0"]
 
 
-def make_variable(name, *arguments):
-    command = ["make", "-s", "-f", "Makefile", "-f", "-", "show", *arguments]
-    rule = f"show:\n\t@echo $({name})\n"
-    return subprocess.check_output(command, cwd=ROOT, input=rule, text=True).split()
+def rows_of(target, folder):
+    """Return the rows of TIERS that a target of the Makefile selects."""
+    commands = subprocess.check_output(["make", "--dry-run", target], cwd=ROOT, text=True)
+    selection = re.findall(r"/pytest .* -m '(.*)'", commands)[-1]
+    return {*re.findall(r"PASSED .*::test_(\w+)", run_pytest(TIERS, folder, "-m", selection))}
 
 
-def assert_each_file_is_in_one_of(folders):
-    for file in files_in(ROOT / "tests", "**/test_*.py"):
-        assert sum(file.is_relative_to(ROOT / folder) for folder in folders) == 1, file
+TIERS = """
+import pytest
+
+def test_new(): pass
+
+@pytest.mark.needs("sh")
+def test_outside(): pass
+
+@pytest.mark.slow
+def test_slow(): pass
+"""
 
 
 @pytest.mark.needs("make")
-def test_the_halves_of_ci_run_each_file_once():
-    assert_each_file_is_in_one_of(make_variable("CORE") + make_variable("FEATURES"))
+@pytest.mark.parametrize(
+    ("target", "rows"),
+    [("check", {"new"}), ("check-rest", {"outside"}), ("check-all", {"new", "outside", "slow"})],
+)
+def test_each_row_of_a_new_file_has_a_tier(target, rows, tmp_path):
+    assert rows_of(target, tmp_path) == rows
 
 
-@pytest.mark.needs("make")
-def test_the_nightly_jobs_run_each_file_once():
-    workflow = "".join(path.read_text() for path in (ROOT / ".github/workflows").iterdir())
-    shards = re.search(r"shard: \[(.*)\]", workflow)[1].split(", ")
-    folders = []
-    for shard in shards:
-        folders += make_variable("SHARD_FOLDERS", f"SHARD={shard}/{len(shards)}")
-    assert_each_file_is_in_one_of(folders)
+def test_the_record_of_costs_names_real_files():
+    assert [path for path in costs.COSTS if not path.exists()] == []
+
+
+def test_make_check_runs_tests_of_every_package():
+    files = files_in(ROOT / "tests", "**/test_*.py")
+    quick = [each for each in files if costs.may_have_quick_rows(each)]
+    folders = {folder for each in files for folder in each.relative_to(ROOT).parents}
+    touched = {folder for each in quick for folder in each.relative_to(ROOT).parents}
+    assert sorted(str(each) for each in folders - touched if len(each.parts) <= 3) == []

@@ -1,5 +1,6 @@
 """The tools that walk the source see all of it, and fail if a folder is empty or missing."""
 
+import re
 import shutil
 import subprocess
 import sys
@@ -39,11 +40,9 @@ def test_ruff_reads_each_file():
     assert {path for _, path in source_files(*PACKAGES)} <= {*map(Path, read)}
 
 
-@pytest.mark.needs("make")
-def test_the_stamps_of_the_makefile_depend_on_each_file():
-    rule = "show:\n\t@printf '%s\\n' $(SOURCES)\n"
-    listed = output_of("make", "-s", "-f", "Makefile", "-f", "-", "show", input=rule).split()
-    assert {path for _, path in source_files(*PACKAGES)} <= {ROOT / name for name in listed}
+def test_the_installation_is_repeated_for_a_new_file_of_any_package():
+    folders = re.search(r"packages=\((.*)\)", (ROOT / ".ci/install").read_text("utf-8"))[1]
+    assert {FOLDERS[name].relative_to(ROOT).parts[0] for name in PACKAGES} == {*folders.split()}
 
 
 def test_the_table_of_mutation_names_real_files_and_tests():
@@ -64,15 +63,9 @@ def test_the_walker_fails_without_files(name, tmp_path):
 
 
 @pytest.mark.parametrize("is_missing", [False, True], ids=["empty", "missing"])
-@pytest.mark.parametrize(
-    "command",
-    [
-        pytest.param(["make", "packages"], marks=pytest.mark.needs("make"), id="make"),
-        pytest.param([sys.executable, "-c", "import setup; setup.packages()"], id="setup"),
-    ],
-)
-def test_the_build_fails_if_a_package_has_no_sources(command, is_missing, tmp_path):
-    for name in "Makefile", "setup.py", "pyproject.toml":
+def test_the_build_fails_if_a_package_has_no_sources(is_missing, tmp_path):
+    command = [sys.executable, "-c", "import setup; setup.packages()"]
+    for name in "setup.py", "pyproject.toml":
         shutil.copy(ROOT / name, tmp_path)
     for folder in FOLDERS.values():
         copy = tmp_path / folder.relative_to(ROOT)

@@ -1,6 +1,6 @@
 """Find the programs that some tests need, and that `make` does not install.
 
-Mark such a test with `needs(NAME)`, and keep it out of the folders of `make check`.
+Mark such a test with `needs(NAME)`, which also keeps it out of `make check`.
 """
 
 import os
@@ -21,6 +21,13 @@ def skip_if_named(name):
     """Skip the test if ROAMCHECK_SKIP names the tool."""
     if name in os.environ.get("ROAMCHECK_SKIP", "").replace(",", " ").split():
         pytest.skip(f"ROAMCHECK_SKIP names {name}")
+
+
+def mark_tlc_rows(items):
+    """Mark as `needs` the rows that run TLC. Their fixture gets the jar."""
+    for item in items:
+        if "tlc_jar" in getattr(item, "fixturenames", ()):
+            item.add_marker(pytest.mark.needs)
 
 
 def find_program(name):

@@ -12,8 +12,6 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-import pytest
-
 from roamcheck.checker.cluster.gateway import (
     FAST_START_FLAGS,
     LOG4J_CONFIG,
@@ -58,7 +56,6 @@ SMALL_EXECUTORS = tuple(
 )
 # Each slot starts a Python worker, which imports roamcheck and compiles its own models.
 TWO_SLOT_EXECUTOR = (*SMALL_EXECUTORS, "--conf", "spark.cores.max=2")
-CLUSTER_MARKS = [pytest.mark.xdist_group("spark-cluster")]
 
 
 @dataclass(frozen=True)

@@ -52,7 +52,7 @@ def can_be_drawn(row):
 
 def fail_if_drawn(row, skip):
     """Fail a sampled row of CI that has skipped itself, since its sample may then test nothing."""
-    if row.config.getoption("markexpr") == "not slow" and sampled_table_of(row) is not None:
+    if "not slow" in row.config.getoption("markexpr") and sampled_table_of(row) is not None:
         pytest.fail(f"a sampled row must run, or be marked with `skipif`: {skip.msg}")
 
 

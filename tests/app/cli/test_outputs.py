@@ -256,7 +256,7 @@ def test_a_checkpoint_moves_other_files_with_the_names_of_its_logs_aside():
         "check mine.py --pages",
         pytest.param("check --enumerate --moves 2 --at-most 30", marks=pytest.mark.slow),
         "hunt --seeds 30 --brokers 3 --first --workers 1",
-        "hunt mine.py",
+        "hunt mine.py --seeds 30",
         "simulate mine.py --seeds 2 --log out",
         f"validate {SAMPLES}/network-logs --of {SAMPLES}/cafe.py --trace out",
         "report new.d --traces out --html page",

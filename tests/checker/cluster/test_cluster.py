@@ -18,10 +18,8 @@ from roamcheck.checker.support.storage import sources
 from roamcheck.checker.sweeps.runners.pipeline import SESSION_DEFAULTS
 from support.commands import roamcheck as command
 from support.shipped import SHARED_GLOBAL
-from support.spark_cluster import CLUSTER_MARKS, EXECUTOR_PROPERTIES, SLOTS
+from support.spark_cluster import EXECUTOR_PROPERTIES, SLOTS
 from support.sweeps import DEADLY, DEADLY_OUTCOMES, stable_rows
-
-pytestmark = CLUSTER_MARKS
 
 COUNTER = """
 from dataclasses import dataclass

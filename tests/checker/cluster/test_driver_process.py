@@ -14,13 +14,11 @@ import pytest
 from roamcheck.checker.cluster.gateway import FAST_START_FLAGS, find_java
 from support.commands import start_command
 from support.spark_cluster import (
-    CLUSTER_MARKS,
     TWO_SLOT_EXECUTOR,
     StandaloneCluster,
 )
 from support.sweeps import stable_rows
 
-pytestmark = CLUSTER_MARKS
 ROOT = Path(__file__).parents[3]
 # The free scenarios exceed the limit, so a phase of random searches follows the first chunks.
 SWEEP_ARGS = (

@@ -29,8 +29,6 @@ from roamcheck.checker.cluster.session import (
 )
 from roamcheck.nodes.errors import EngineSetupError
 
-pytestmark = pytest.mark.xdist_group("spark")
-
 
 def fake_java(folder: Path, version: str) -> Path:
     (folder / "bin").mkdir(parents=True)

@@ -31,8 +31,6 @@ from support.commands import start_command
 from support.local_cluster import comparable_result
 from support.spark_cluster import TWO_SLOT_EXECUTOR, StandaloneCluster
 
-pytestmark = pytest.mark.xdist_group("spark")
-
 TWO_PARTITIONS = engine.SparkOptions(partitions=2)
 
 

@@ -7,9 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from support.spark_cluster import CLUSTER_MARKS, SLOTS, SMALL_EXECUTORS
-
-pytestmark = CLUSTER_MARKS
+from support.spark_cluster import SLOTS, SMALL_EXECUTORS
 
 EXAMPLE = Path(__file__).parents[3] / "examples" / "two_phase_commit.py"
 

@@ -27,7 +27,6 @@ from roamcheck.programs.searches.deviations.outcomes import PlanOutcome
 from roamcheck.programs.searches.deviations.stored import Subtree
 from support.commands import roamcheck
 from support.endings import closing
-from support.spark_cluster import CLUSTER_MARKS
 
 MODEL = """
 import asyncio, logging, random
@@ -178,8 +177,6 @@ def test_a_job_that_dies_is_an_error_until_it_is_resumed(monkeypatch):
 
 @pytest.mark.slow
 class TestFromPython:
-    pytestmark = CLUSTER_MARKS
-
     def test_one_row_has_the_verdict_with_or_without_a_folder(self):
         with sweep_session("local[1]") as spark:
             for out in (None, "out"):
@@ -191,8 +188,6 @@ class TestFromPython:
 
 @pytest.mark.slow
 class TestOnSpark:
-    pytestmark = CLUSTER_MARKS
-
     def test_level_two_has_the_verdict_of_check_after_a_kill(self):
         arguments = "sweep", *TOSSING, "--master=local[2]", "--out=out"
         with subprocess.Popen([sys.executable, "-m", "roamcheck", *arguments]) as killed:

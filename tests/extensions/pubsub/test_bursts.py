@@ -81,7 +81,7 @@ def test_a_hunt_and_a_report_name_a_far_limit(tmp_path):
     assert swept["exercised"]["most_events"] > 2
 
 
-ON_SPARK = pytest.param("local[2]", marks=[pytest.mark.slow, pytest.mark.xdist_group("spark")])
+ON_SPARK = pytest.param("local[2]", marks=pytest.mark.slow)
 
 
 @pytest.mark.slow

@@ -22,7 +22,6 @@ from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
 from support.commands import roamcheck
 from support.contract import FOLDER, MODELS
 from support.probes import network_of
-from support.spark_cluster import CLUSTER_MARKS
 
 MODEL = str(FOLDER / "graphs.py")
 FAULTY = ("--nodes", "4-8", "--set", "forgets=True")
@@ -378,8 +377,6 @@ def test_an_interrupted_sweep_resumes_to_the_same_rows(finished, tmp_path, monke
 
 @pytest.mark.slow
 class TestOnSpark:
-    pytestmark = CLUSTER_MARKS
-
     def test_rows_equal_those_without_spark(self, finished, tmp_path):
         options = {"nodes": "4-8", "seeds": SEEDS, "strategy": "swarm"}
         roamcheck(*TIMED_SWEEP, "--out", tmp_path / "timed")

@@ -52,7 +52,6 @@ from support.ideal_world import ideal_config
 from support.tables import sample
 
 # One worker runs these tests, so that they share the expensive fixtures.
-pytestmark = pytest.mark.xdist_group("enumeration")
 
 
 @pytest.mark.parametrize(

@@ -39,8 +39,6 @@ from roamcheck.spec.readings import NAMED_SETS, PRINTED
 from support.commands import roamcheck
 from support.profiles import examples
 
-pytestmark = pytest.mark.xdist_group("prove")
-
 
 @cache
 def universe(protocol="mft-pubsub", readings="printed", bounded=False, **assumptions):

@@ -15,8 +15,6 @@ from roamcheck.spec.repaired import frames
 from roamcheck.spec.repaired.state import ArrowBroker
 from support.commands import roamcheck
 
-pytestmark = pytest.mark.xdist_group("unbounded")
-
 LAYER = "--reading=acknowledged-links=on"
 VARIANT = """
 from roamcheck import variant

@@ -173,7 +173,6 @@ def test_an_old_row_keeps_its_outcome_but_does_not_pass(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.xdist_group("spark")
 def test_python_returns_the_judged_rows(tmp_path):
     def outcomes(frame):
         return [row.outcome for row in frame.orderBy("number").collect()]

@@ -30,7 +30,6 @@ from roamcheck.checker.sweeps.report.summaries import delivery
 from roamcheck.checker.sweeps.stores.storage import LocalStore
 from roamcheck.spec.readings import Readings
 from support.commands import roamcheck
-from support.spark_cluster import CLUSTER_MARKS
 
 FLOOD = """
 from roamcheck import pubsub
@@ -354,8 +353,6 @@ def test_the_three_medians_are_those_of_the_rows():
 
 @pytest.mark.slow
 class TestOnSpark:
-    pytestmark = CLUSTER_MARKS
-
     @pytest.mark.parametrize(
         "options",
         [

@@ -17,7 +17,6 @@ from roamcheck.checker.sweeps.stores.storage import LocalStore
 from roamcheck.model.support import formats
 from support.commands import roamcheck
 from support.contract import MUTANT
-from support.spark_cluster import CLUSTER_MARKS
 
 HUNT = ("sweep", "--master=none")
 SEEDS = 24
@@ -195,8 +194,6 @@ def test_api_refuses_keywords_that_do_not_apply(keywords, text):
 
 @pytest.mark.slow
 class TestOnSpark:
-    pytestmark = CLUSTER_MARKS
-
     def test_api_gives_the_rows_of_the_command_without_spark(
         self, connect_url, finished, monkeypatch
     ):

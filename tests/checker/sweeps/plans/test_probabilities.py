@@ -11,7 +11,6 @@ from roamcheck.checker.sweeps.stores.storage import LocalStore
 from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck
 from support.reports import report_json
-from support.spark_cluster import CLUSTER_MARKS
 
 MODEL = """
 from dataclasses import dataclass
@@ -111,8 +110,6 @@ def test_the_function_refuses_bad_rates_and_sampling(options):
 
 @pytest.mark.slow
 class TestOnSpark:
-    pytestmark = CLUSTER_MARKS
-
     def test_the_function_and_the_report_agree_with_the_formula(self, connect_url, tmp_path):
         losses = [0.1, {("a", "b"): 0.5}]
         with sweep_session(connect_url) as spark:

@@ -22,7 +22,6 @@ from roamcheck.model.support import formats
 from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck
 from support.contract import MUTANT
-from support.spark_cluster import CLUSTER_MARKS
 from support.sweeps import stable, sweep_into
 
 SWEEP = ("sweep", "--brokers=1-2", "--concurrent-moves=1", "--out=out", "--master=none")
@@ -166,8 +165,6 @@ def test_api_refuses_keywords_without_a_meaning(keywords):
 
 
 class TestOnSpark:
-    pytestmark = CLUSTER_MARKS
-
     @pytest.mark.slow
     def test_rows_are_those_without_spark_and_the_guards_work(self):
         Path("pure.py").write_text(VARIANT.format("pass"))

@@ -91,7 +91,6 @@ def test_a_resumed_grid_owns_its_earlier_values(tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.xdist_group("spark")
 def test_added_rows_are_refused_at_a_uri(tmp_path):
     sweep_into(tmp_path / "other", plan_of("c"))
     with sweep_session("local[1]") as session:

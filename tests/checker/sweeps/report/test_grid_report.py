@@ -14,7 +14,6 @@ from support.commands import roamcheck
 from support.reports import report_json
 from support.stored import copy_sample
 
-pytestmark = pytest.mark.xdist_group("grid-report")
 LINKED = """
 from roamcheck import variant
 from roamcheck.spec.state import Broker

@@ -16,7 +16,6 @@ from support.commands import roamcheck
 from support.endings import closing
 from support.reports import FIRST_SEED, SEEDS, report_json, small_hunt
 
-pytestmark = pytest.mark.xdist_group("hunt-report")
 VARIANT = """
 from roamcheck import variant
 from roamcheck.spec.algorithms import alg6_bmig

@@ -14,10 +14,9 @@ from roamcheck.checker.sweeps.schema import BOOKKEEPING
 from roamcheck.checker.sweeps.stores.cluster_stores import CachedStore
 from roamcheck.checker.sweeps.stores.storage import LocalStore
 from support.commands import roamcheck
-from support.spark_cluster import CLUSTER_MARKS, EXECUTOR_PROPERTIES
+from support.spark_cluster import EXECUTOR_PROPERTIES
 from support.sweeps import stable_rows
 
-pytestmark = CLUSTER_MARKS
 CAFE = Path(__file__).parents[4] / "examples" / "cafe.py"
 
 

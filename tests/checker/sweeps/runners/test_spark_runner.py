@@ -49,7 +49,6 @@ from support.sweeps import (
 from support.timed_variants import EXPIRY
 
 SCENARIO = ("child-above-parent",)
-pytestmark = pytest.mark.xdist_group("spark")  # the tests share one slow-starting session
 
 
 @pytest.fixture(scope="module")

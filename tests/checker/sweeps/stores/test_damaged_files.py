@@ -15,7 +15,6 @@ from roamcheck.checker.sweeps.stores.storage import LocalStore, RemoteStore
 from support.commands import roamcheck
 from support.sweeps import seeded_plan
 
-pytestmark = pytest.mark.xdist_group("spark")
 SWEEP = "sweep client-to-fresh-partition --strict --out d --master none --json out.json"
 DAMAGE = {
     "emptied": lambda path: os.truncate(path, 0),

@@ -45,7 +45,6 @@ def test_missing_seeds_and_another_hypothesis_are_reported(kind, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.xdist_group("spark-cluster")
 def test_an_executor_with_another_hypothesis_is_named_once(
     connect_url, tmp_path, monkeypatch, caplog
 ):

@@ -7,11 +7,9 @@ import pytest
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from support.commands import roamcheck
 from support.reports import report_json, small_hunt, sweep_counting
-from support.spark_cluster import CLUSTER_MARKS
 from support.stored import copy_sample
 from support.sweeps import small_plan, sweep_into
 
-pytestmark = CLUSTER_MARKS
 MOUNT = "viewfs://reports/data"  # a Hadoop file system that is backed by a local folder
 # Both kinds of session run the same queries, so not every kind of report needs both.
 ONLY_CLASSIC = pytest.mark.parametrize("session", ["classic"], indirect=True)

@@ -149,7 +149,6 @@ def test_python_points_out_an_unused_accept():
 
 
 @pytest.mark.slow
-@pytest.mark.xdist_group("spark")
 def test_on_spark(tmp_path, monkeypatch):
     with sweep_session("local[1]") as spark:
         options = {"params": {"n": [2]}, "spark": spark, "strict": True}

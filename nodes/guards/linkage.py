@@ -17,9 +17,9 @@ import mmap
 import os
 import struct
 from bisect import bisect
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from ctypes import CFUNCTYPE, POINTER, c_char_p, c_int, c_size_t, c_uint16, c_uint64, c_void_p
-from functools import cache
+from functools import cache, lru_cache
 from typing import Any, NamedTuple
 
 # From <elf.h>.
@@ -41,7 +41,13 @@ LIBC.dlsym.restype = c_uint64
 class Header(ctypes.Structure):
     """The start of `struct dl_phdr_info`."""
 
-    _fields_ = (("base", c_uint64), ("path", c_char_p), ("table", c_void_p), ("count", c_uint16))
+    _fields_ = (
+        *(("base", c_uint64), ("path", c_char_p), ("table", c_void_p), ("count", c_uint16)),
+        *(("loads", c_uint64), ("unloads", c_uint64)),  # of the whole process, so far
+    )
+
+
+VISITOR = CFUNCTYPE(c_int, POINTER(Header), c_size_t, c_void_p)
 
 
 class Segment(NamedTuple):
@@ -96,7 +102,6 @@ def protect(page: int, protection: int) -> None:
         raise OSError("the system does not let a library's tables be changed")
 
 
-@cache  # each check lists the loaded libraries twice, and a process may have hundreds
 def shared_object(path: bytes, base: int, table: bytes) -> SharedObject:
     segments = tuple(
         Segment(kind, flags, base + start, size)
@@ -105,8 +110,20 @@ def shared_object(path: bytes, base: int, table: bytes) -> SharedObject:
     return SharedObject(os.fsdecode(path), base, segments)
 
 
-def shared_objects() -> list[SharedObject]:
+def shared_objects() -> Sequence[SharedObject]:
     """Return every shared object that the process has loaded."""
+    counts = []
+
+    def note(pointer: Any, _size: int, _data: object) -> int:
+        counts.append((pointer.contents.loads, pointer.contents.unloads))
+        return 1  # stops the iteration
+
+    LIBC.dl_iterate_phdr(VISITOR(note), None)
+    return shared_objects_after(*counts)
+
+
+@lru_cache(maxsize=1)  # a hunt asks several times in each run, and a process may have hundreds
+def shared_objects_after(_counts: tuple[int, int]) -> Sequence[SharedObject]:
     found = []
 
     def note(pointer: Any, _size: int, _data: object) -> int:
@@ -115,7 +132,7 @@ def shared_objects() -> list[SharedObject]:
         found.append(shared_object(header.path, header.base, table))
         return 0
 
-    LIBC.dl_iterate_phdr(CFUNCTYPE(c_int, POINTER(Header), c_size_t, c_void_p)(note), None)
+    LIBC.dl_iterate_phdr(VISITOR(note), None)
     return found
 
 
@@ -155,17 +172,25 @@ def handle_of(name: str | bytes) -> int:
     return int(LIBC.dlopen(os.fsencode(name), os.RTLD_LAZY | os.RTLD_NOLOAD))
 
 
+@cache
+def place_of(shared: SharedObject) -> tuple[int, int, int]:
+    """Return a library's handle, and the addresses at which it starts and ends."""
+    loaded = [each for each in shared.segments if each.kind == PT_LOAD]
+    end = max(each.start + each.size for each in loaded)
+    return handle_of(shared.path), min(each.start for each in loaded), end
+
+
 def linked_to(addresses: set[int], candidates: Iterable[SharedObject]) -> set[str]:
     """Return the paths of the candidates that `addresses` refer to, and of their dependencies.
 
     Each address is a pointer into a library, or the linker's handle of a library.
     """
-    unseen = {handle_of(shared.path): shared for shared in candidates}
+    unseen = {place_of(shared)[0]: shared for shared in candidates}
     ordered = sorted(addresses)
     found = []
     for handle, shared in [*unseen.items()]:
-        spans = ((start, start + size) for _, _, start, size in shared.segments)
-        if handle in addresses or any(bisect(ordered, a) < bisect(ordered, b) for a, b in spans):
+        _, start, end = place_of(shared)
+        if handle in addresses or bisect(ordered, start) < bisect(ordered, end):
             found.append(unseen.pop(handle))
     for shared in found:  # the list grows during the loop
         entries = [*dynamic_entries(shared)]

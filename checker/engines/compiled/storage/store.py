@@ -7,6 +7,7 @@ process ends.
 
 from __future__ import annotations
 
+import io
 import os
 import tempfile
 import zlib
@@ -36,11 +37,18 @@ def as_store_error(location: str) -> Iterator[None]:
         raise StoreError(f"{location}: {error.strerror or error}") from None
 
 
+class LastingFile(io.FileIO):
+    """A file that is closed with its last reference, since results read it after the search."""
+
+    def __del__(self) -> None:
+        self.close()
+
+
 def anonymous_file(folder: Path | None) -> BinaryIO:
     """Open an unnamed temporary file in `folder`, or in the system's temporary folder."""
     location = str(folder or tempfile.gettempdir())
-    with as_store_error(location):
-        file = tempfile.TemporaryFile(buffering=0, dir=folder)  # noqa: SIM115
+    with as_store_error(location), tempfile.TemporaryFile(dir=folder) as temporary:
+        file = LastingFile(os.dup(temporary.fileno()), "r+")
     file.name = location  # for messages
     return file
 
@@ -290,4 +298,4 @@ class SpilledChunk:
 def open_log_file(path: Path, new: bool) -> BinaryIO:
     """Open a checkpoint's log for reading and writing, emptied if `new`. Raises StoreError."""
     with as_store_error(str(path)):
-        return path.open("w+b" if new else "r+b", buffering=0)
+        return LastingFile(path, "w+" if new else "r+")

@@ -13,7 +13,7 @@ from roamcheck.checker.counterexamples.wording.keywords import VALUE_FLAGS, as_k
 from roamcheck.checker.questions.entries import FIXTURE
 from roamcheck.checker.support.facts import Coverage, Fact, as_fact
 from roamcheck.checker.verdicts.ending import Command, Ending, Word
-from support.commands import roamcheck
+from support.commands import briefly, roamcheck
 from support.endings import closing, flat
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
@@ -83,7 +83,7 @@ def test_the_default_text_has_every_limit_of_its_result(run, line, monkeypatch):
         assert block.command[1 :: len(block.command) - 2] == ["replay", "--open"]
         assert block.command[2] in [each["trace"] for each in record["properties"].values()]
     if not {"--deviations", "--nodes"} & {*line.split()}:  # their wider searches take minutes
-        assert roamcheck(*block.command[1:]).returncode in (0, 1, 3)
+        assert roamcheck(*briefly(block.command[1:])).returncode in (0, 1, 3)
 
 
 def test_a_later_pass_does_not_hide_a_failure(run):

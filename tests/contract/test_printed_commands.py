@@ -6,7 +6,7 @@ import shlex
 
 import pytest
 
-from support.commands import roamcheck
+from support.commands import briefly, roamcheck
 from support.tables import sample
 
 pytest_plugins = ["pytester"]
@@ -62,7 +62,7 @@ def follow_advice(text, folder):
     pattern = r"(?:^ *|: +)roamcheck ((?:replay|check|hunt|search|report) .*)"
     commands = [*map(shlex.split, re.findall(pattern, text.replace("\\\n", ""), re.MULTILINE))]
     for words in commands:
-        done = roamcheck(*words, cwd=folder)
+        done = roamcheck(*briefly(words), cwd=folder)
         assert done.returncode == (0 if words[0] == "replay" else 1), done
     return {words[0] for words in commands}
 

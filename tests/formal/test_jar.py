@@ -53,6 +53,7 @@ def test_a_failed_download_names_the_ways_out(index):
         jar.set_up()
 
 
+@pytest.mark.quick
 def test_a_named_jar_must_exist_and_may_be_any_version(index, monkeypatch):
     own = index / "own.jar"
     monkeypatch.setenv("TLA2TOOLS_JAR", str(own))

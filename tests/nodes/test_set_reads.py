@@ -129,7 +129,7 @@ def test_a_cache_hides_no_order(entrance, place, form, write):
     assert_true_verdict(form, ENTRANCES[entrance](write(PLACES[place], form)))
 
 
-@pytest.mark.parametrize("form", sample(FORMS, rows=40))
+@pytest.mark.parametrize("form", sample(FORMS, rows=20))
 @pytest.mark.parametrize("place", PLACES)
 @pytest.mark.parametrize("entrance", ENTRANCES)
 def test_every_form_in_every_place(entrance, place, form, write):

@@ -26,6 +26,7 @@ TABLE = TABLES["real"]
 
 
 @pytest.mark.parametrize("path", TRACES, ids=lambda path: path.stem)
+@pytest.mark.quick
 def test_stored_trace_replays_and_round_trips_byte_for_byte(path):
     text = path.read_text(encoding="utf-8")
     trace = loads(text, path.name)

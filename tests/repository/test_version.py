@@ -5,6 +5,8 @@ import tomllib
 from importlib import metadata, resources
 from pathlib import Path
 
+import pytest
+
 import roamcheck
 from support.sources import FOLDERS, files_in, source_files
 
@@ -26,6 +28,12 @@ def test_the_changelog_has_this_version() -> None:
 def test_the_spark_extra_suffices_for_an_enumerated_sweep() -> None:
     extras = PYPROJECT["project"]["optional-dependencies"]
     assert {*extras["guides"], *extras["sweeps"]} < set(extras["spark"])
+
+
+@pytest.mark.parametrize("name", ["dev", "docs"])
+def test_an_extra_of_tools_agrees_with_its_group(name) -> None:
+    extra = PYPROJECT["project"]["optional-dependencies"][name]
+    assert {*extra} < {*PYPROJECT["dependency-groups"][name]}
 
 
 def test_the_source_imports_every_required_dependency() -> None:

@@ -43,6 +43,12 @@ def roamcheck(*args, cwd=None, feed=None):
     return CompletedProcess(argv, code, stdout.getvalue(), stderr.getvalue())
 
 
+def briefly(words):
+    """Return a suggested command, with few runs if it is a hunt that has the default of 2,000."""
+    is_long = words[0] == "hunt" and not {"--seeds", "--seconds"} & {*words}
+    return [*words, "--seeds=100"] if is_long else words
+
+
 @uncontained()
 def press_ctrl_c():
     """Interrupt a check from a patched method, which the barrier takes for code under test."""

@@ -11,7 +11,8 @@ from pathlib import Path
 TESTS = Path(__file__).parents[1]
 RECORD = TESTS / "costs.toml"
 COSTS = {TESTS / file: seconds for file, seconds in tomllib.loads(RECORD.read_text()).items()}
-QUICK_SECONDS = 60  # for the cheapest files together
+QUICK_SECONDS = 110  # for the cheapest files together
+PROPERTIES = "tests/properties/"  # always quick; users copy this suite, so it has no marks of ours
 SHOWN = 10
 
 
@@ -49,7 +50,7 @@ def report_costs(reporter):
 
 def dear_files(seconds):
     """Return the files that are left when the cheapest have used up the quick tier's time."""
-    files = sorted(seconds, key=seconds.get)
+    files = sorted((file for file in seconds if not file.startswith(PROPERTIES)), key=seconds.get)
     totals = accumulate(map(seconds.get, files))
     return [file for file, total in zip(files, totals, strict=True) if total > QUICK_SECONDS]
 

@@ -11,7 +11,7 @@ from contextlib import suppress
 
 import pytest
 
-from support.commands import roamcheck
+from support.commands import briefly, roamcheck
 
 PROGRAM = """
 import asyncio, time
@@ -167,7 +167,7 @@ def test_a_class_node_stops_only_with_the_choices_of_the_trace(tmp_path):
 @pytest.mark.parametrize("command", ["check", "hunt"])
 def test_a_search_skips_a_breakpoint_and_says_so(tmp_path, command):
     (tmp_path / f"{command}ed.py").write_text(CLASSES)
-    result = roamcheck(command, f"{command}ed.py", cwd=tmp_path)
+    result = roamcheck(*briefly([command, f"{command}ed.py"]), cwd=tmp_path)
     assert result.returncode == 1
     assert result.stderr.count(f"breakpoint() at {command}ed.py:11 is skipped") == 1
 

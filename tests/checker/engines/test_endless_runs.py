@@ -113,7 +113,10 @@ class TestNetworks:
         result = check(endless(kind, 10), first=True, **options)["fits"]
         assert (result.status, result.trace.length) == ("violated", 20 if kind == "beacons" else 10)
 
-    @pytest.mark.parametrize("seed", range(4))
+    # One seed limits the states, and one the depth; one stops at the first violation.
+    @pytest.mark.parametrize(
+        "seed", [0, 3, *(pytest.param(n, marks=pytest.mark.slow) for n in (1, 2))]
+    )
     @pytest.mark.parametrize("kind", ENDLESS)
     def test_limited_search_agrees_with_the_reference(self, kind, seed):
         random = Random(f"{kind} {seed}")

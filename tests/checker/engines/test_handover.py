@@ -24,6 +24,8 @@ from roamcheck.nodes.values.identity import identity
 from support.tables import sample
 from support.toys import TwoPhase, counter
 
+pytestmark = pytest.mark.quick
+
 
 @dataclass(frozen=True)
 class Sender:

@@ -62,6 +62,8 @@ from support.toys import (
     ping_pong,
 )
 
+pytestmark = pytest.mark.quick
+
 TERMINATES = Property("no endless run", PropertyKind.RUN, ())
 
 

@@ -52,6 +52,7 @@ def test_a_scenario_passes_at_every_entrance(roamcheck):
     roamcheck(PASSING, engine="hunt", examples=20).holds()
 
 
+@pytest.mark.filterwarnings("ignore::roamcheck.RoamcheckWarning")
 def test_runs_of_a_scenario_that_never_rest_do_not_pass(roamcheck):
     result = hunt(PASSING, examples=20, steps=2)
     assert result.exit_code == 3

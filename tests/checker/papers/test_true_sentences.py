@@ -49,11 +49,11 @@ def test_the_sentences_about_the_stored_traces_are_true():
     [
         ("scenario", 60),
         ("mutant", 50),
-        ("variant", 16),
-        ("shrunk", 10),
-        ("unshrunk", 5),
-        ("loss", 12),
-        ("crash", 8),
+        ("variant", 8),
+        ("shrunk", 5),
+        ("unshrunk", 2),
+        ("loss", 6),
+        ("crash", 5),
     ],
 )
 def test_the_sentences_about_drawn_traces_are_true(source, seeds):

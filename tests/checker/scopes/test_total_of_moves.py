@@ -13,6 +13,8 @@ from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck as command
 from support.tables import sample
 
+pytestmark = pytest.mark.quick
+
 MODELS = Path(__file__).with_name("graph_models.py")
 
 

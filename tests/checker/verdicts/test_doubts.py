@@ -83,6 +83,7 @@ def test_violation_is_reported_despite_a_caveat():
     assert result["small"].undecided
 
 
+@pytest.mark.filterwarnings("ignore::roamcheck.RoamcheckWarning")
 def test_pytest_warns_at_the_line_of_the_test(roamcheck):
     with pytest.warns(RoamcheckWarning, match="never happens") as caught:
         roamcheck(network(always=[small], moves=[never_moves]), strict=False).holds()

@@ -337,6 +337,7 @@ def test_a_property_that_returns_a_number_is_refused_early(monkeypatch):
         sampled(Network({"c": Counting()}, eventually_always=[lambda c: 1]))
 
 
+@pytest.mark.filterwarnings("ignore::roamcheck.RoamcheckWarning")
 def test_a_suspicion_fails_a_test(roamcheck):
     network = Network({"c": Counting()}, eventually_always=[never])
     with pytest.raises(pytest.fail.Exception, match="never is suspected"):

@@ -106,6 +106,7 @@ def test_a_sweep_of_programs_says_how_to_sample_sooner(tmp_path, limit):
     assert ("sampling begins" in result.output) == (not limit)
 
 
+@pytest.mark.filterwarnings("ignore::roamcheck.RoamcheckWarning")
 def test_the_fixture_searches_inside_a_running_loop(roamcheck):
     def search(**options):
         return roamcheck(MODEL, params={"rounds": 9}, properties="few", engine="hunt", **options)

@@ -13,7 +13,7 @@ SMALL = {"kinds": "migrate", "moves": 1, "events": 1, "topics": "a"}
 MODELS = """
 from roamcheck import pubsub
 
-SMALL = {"brokers": 2, "moves": 1, "events": 1, "topics": "a"}
+SMALL = {"brokers": 2, "kinds": "client-move", "moves": 1, "events": 1, "topics": "a"}
 default = pubsub.bundled("mft-pubsub", **SMALL)
 table = pubsub.bundled("mft-pubsub", return_to="table", **SMALL)
 own = pubsub.model(*pubsub.bundled_classes("mft-pubsub"), **SMALL)

@@ -11,6 +11,8 @@ from roamcheck.nodes.limits.reading import limits_of_nodes
 from roamcheck.nodes.limits.screening import may_have_limits
 from roamcheck.spec.repaired import mftr_alg2_events as events
 
+pytestmark = pytest.mark.quick
+
 MODEL = """
 from collections import deque
 from dataclasses import dataclass, replace

@@ -45,7 +45,7 @@ def test_engines_agree_on_a_hand_over_under_loss(protocol):
 
 @pytest.mark.parametrize("protocol", ["modular-2016", "phoenix", "modular", "mft-pubsub"])
 def test_a_hunts_failures_replay_in_the_exhaustive_model(protocol, tmp_path):
-    found = hunt(protocol=protocol, brokers=3, examples=12, **LOSSY)
+    found = hunt(protocol=protocol, brokers=3, examples=12, first=True, **LOSSY)
     assert found.traces
     for name, trace in found.traces.items():
         trace.save(tmp_path / "trace.jsonl")

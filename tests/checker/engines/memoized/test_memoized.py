@@ -17,6 +17,8 @@ from support import random_models
 from support.profiles import examples
 from support.toys import TwoPhase, arrived, counter, crane, lossy_channel, never, ping_pong, summary
 
+pytestmark = pytest.mark.quick
+
 
 def assert_matches_reference(
     model: Model, threshold: int, reduce: bool = False, **options: Any

@@ -255,6 +255,7 @@ def test_a_protocol_may_run_for_ever(keywords):
     assert ("ended at the constraint" in " ".join(result.footer())) == ("constraint" in keywords)
 
 
+@pytest.mark.filterwarnings("ignore::roamcheck.RoamcheckWarning")
 def test_an_unchecked_end_fails_a_test(roamcheck):
     model = network_of(Restless, when_quiescent=[is_any])
     limits = {"nodes": 9, "examples": 1, "steps": 300}
@@ -331,6 +332,7 @@ def test_the_fixture_hunts(roamcheck):
         faulty.holds()
 
 
+@pytest.mark.filterwarnings("ignore::roamcheck.RoamcheckWarning")
 def test_the_fixture_passes_only_a_goal_that_was_reached(roamcheck):
     answer = roamcheck(network_of(Counter, sometimes=[one_heard, never_true]), nodes=7, examples=3)
     answer.holds("one_heard")

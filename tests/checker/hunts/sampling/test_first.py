@@ -69,7 +69,7 @@ def test_a_search_of_a_scenario_stops():
 
 def test_an_assertion_about_another_property_samples_on(roamcheck):
     def stopped():
-        model = roamcheck(logs(one_is_late, unsorted), engine="hunt", first=True)
+        model = roamcheck(logs(one_is_late, unsorted), engine="hunt", first=True, examples=40)
         assert model.violated("one_is_late").result["unsorted"].undecided
         return model
 

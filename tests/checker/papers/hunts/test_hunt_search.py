@@ -17,7 +17,7 @@ from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.hunts.scenario_hunter import ScenarioHunter
 from roamcheck.checker.papers.hunts.search import HuntSearch
 from roamcheck.nodes.errors import ReplayMismatch
-from support.commands import press_ctrl_c
+from support.commands import briefly, press_ctrl_c
 from support.commands import roamcheck as command
 from support.endings import suggested
 from support.garbage import collect_garbage
@@ -111,7 +111,8 @@ def test_the_printed_commands_reproduce_the_failure(options, body, codes):
     [finding] = record["findings"]
     assert process.returncode == 1
     assert record["runs"] == finding["found_in_example"] == finding["seed"] + 1
-    assert {words[0]: command(*words).returncode for words in printed_commands(process)} == codes
+    printed = printed_commands(process)
+    assert {words[0]: command(*briefly(words)).returncode for words in printed} == codes
 
 
 @pytest.mark.parametrize(
@@ -339,7 +340,7 @@ def test_the_marker_hunts(roamcheck_answer):
     assert roamcheck_answer.holds().result.stats.examples == 5
 
 
-@pytest.mark.filterwarnings("ignore:.*unfinished-run")
+@pytest.mark.filterwarnings("ignore::roamcheck.RoamcheckWarning")
 def test_the_fixture_applies_each_bound(roamcheck):
     for subscribers in (1, 2):  # the second must not come from the cache
         hunted = roamcheck(**REPAIR, subscribers=subscribers, kinds="join", steps=9, examples=2)

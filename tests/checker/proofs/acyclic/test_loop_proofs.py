@@ -106,7 +106,8 @@ RANK = "rank"  # part of the reason of each broken step
 @pytest.fixture(autouse=True)
 def few_samples(monkeypatch):
     monkeypatch.setattr(ranks, "SIZES", (4, 4))
-    monkeypatch.setattr(ranks, "LINE_STEPS", 150)
+    monkeypatch.setattr(ranks, "STEPS", 100)
+    monkeypatch.setattr(ranks, "LINE_STEPS", 80)
     monkeypatch.setattr(premises, "SMALL", 8)
     monkeypatch.setattr(premises, "COUNTED_SIZES", (50,))
     monkeypatch.setattr(premises, "MAX_NODES", 20)

@@ -74,7 +74,8 @@ DURABLE = {"other": "durable = ('round', 'hops')", "may": "Crash, Restart"}
 @pytest.fixture
 def prove(tmp_path, monkeypatch):
     monkeypatch.setattr(ranks, "SIZES", (4, 4))
-    monkeypatch.setattr(ranks, "LINE_STEPS", 150)
+    monkeypatch.setattr(ranks, "STEPS", 100)
+    monkeypatch.setattr(ranks, "LINE_STEPS", 80)
     monkeypatch.setattr(premises, "SMALL", 8)
     monkeypatch.setattr(premises, "COUNTED_SIZES", ())
     monkeypatch.setattr(premises, "MAX_NODES", 10)

@@ -71,6 +71,7 @@ def write(tmp_path):
         ("sender == 'a' and SEEN.append(1)", NOT_PROVED),
     ],
 )
+@pytest.mark.quick
 def test_a_false_proof_does_not_pass(write, bug, expected):
     assert prove(write(bug))["loop_free"].answer == expected
 

@@ -122,6 +122,7 @@ def test_a_variants_timers_fire_alike_on_spark(sweep_both_ways, tmp_path, option
 
 
 # The next two tests take over 5 s, but are not marked slow: CI must run these paths on real Spark.
+@pytest.mark.quick
 def test_hunt_sweep_and_its_report_are_the_same_on_spark(sweep_both_ways) -> None:
     options = "--brokers=3-4 --subscribers=1 --moves=6 --strategy=random --seeds=4"
     (hunt,) = sweep_both_ways(options, exit_code=1)["hunts"]

@@ -180,16 +180,20 @@ class Action[T]:
         self.latest = TaskProgress()
         with spark_errors():
             self.thread = self.jobs.new_thread(partial(self.run, action))
+            # PySpark's thread calls the JVM before its target, and that can fail too.
+            vars(self.thread)["run"] = partial(self.keeping_errors, self.thread.run)
             self.thread.start()
 
     def run(self, action: Callable[[], T]) -> None:
+        with self.jobs.track():
+            result = action()
+        self.future.set_result(result)
+
+    def keeping_errors(self, run: Callable[[], None]) -> None:
         try:
-            with self.jobs.track():
-                result = action()
+            run()
         except BaseException as error:  # raised by `result`, in the calling thread
             self.future.set_exception(error)
-        else:
-            self.future.set_result(result)
 
     @property
     def has_ended(self) -> bool:

@@ -73,8 +73,10 @@ class LossGraph:
         number[[PRUNED, RAISED, HELD]] = count + np.array([OUT_OF_BOUNDS, EXCEPTION, NEVER])
         # Drop the edges of a state whose expansion was interrupted.
         out = np.array(search.graph.out[: count + 1], np.int64)
-        self.step = np.array(search.graph.steps[: out[-1]], np.int32)
-        self.target = number[np.array(search.graph.targets[: out[-1]], np.int64)]
+        end = int(out[-1])
+        self.step = np.array(search.graph.steps[:end], np.int32)
+        targets = np.array(search.graph.targets[:end], np.int64)
+        self.target = number[targets]
         self.source = np.repeat(np.arange(count, dtype=np.int32), np.diff(out))
         self.deferred: Integers = self.step[:0]  # the edges that lose an undeliverable message
         self.process = self.decision_process(number[search.initial])
@@ -162,8 +164,12 @@ class LossGraph:
         position = np.arange(len(edge)) + np.repeat(first - (np.cumsum(repeats) - repeats), repeats)
         delivered = self.target[edge]
         lost = delivered.copy()
-        lost[is_tossed] = self.target[losses[position[is_tossed]]]
-        coin = np.where(is_tossed, np.array(coins.coin, np.int32)[self.step[edge]], 0)
+        tossed = position[is_tossed]
+        losing = losses[tossed]
+        lost[is_tossed] = self.target[losing]
+        step = self.step[edge]
+        coin_of_step = np.array(coins.coin, np.int32)
+        coin = np.where(is_tossed, coin_of_step[step], 0)
         root = self.count + ROOT
         source = np.append(self.source[edge], np.full(len(initial), root))
         mdp = Mdp(

@@ -156,7 +156,9 @@ def receive_transitions(
     heads = head[by_head]
     change, messages = np.array(taken, np.int64).reshape(-1, 2).T
     match, index = indices_in_ranges(heads, messages, messages + 1)
-    transitions = [np.array([change[match], by_head[index], tail[by_head[index]]])]
+    before = by_head[index]
+    columns = change[match], before, tail[before]
+    transitions = [np.array(columns)]
     for number, message, node in both:
         lo, hi = np.searchsorted(heads, [message, message + 1])
         for value in by_head[lo:hi].tolist():

@@ -83,7 +83,8 @@ class ArrayRegion:
             edges = edges[self.inside[edges]]
             if (meets := self.meets(edges, goal, wanted)).any():
                 break
-            edges = edges[rank[graph.target[edges]] == unseen]
+            reached = graph.target[edges]
+            edges = edges[rank[reached] == unseen]
             targets = graph.target[edges]
             positions = np.arange(len(edges))
             np.minimum.at(rank, targets, positions)

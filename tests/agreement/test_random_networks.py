@@ -47,6 +47,7 @@ def witnessed(by_name):
     return {name for name, status in by_name.items() if status in WITNESSED}
 
 
+@pytest.mark.slow  # it tests the generator, by checking every seed
 def test_random_networks_cover_both_verdicts_of_every_property_and_the_main_actions():
     outcomes, actions = defaultdict(set), set()
     for seed in range(SEEDS):

@@ -8,6 +8,7 @@ from support.stored_counts import TABLES
 
 # TLC and the walk compare about 200 states a second, and CI has about two minutes for them.
 CI_STATES = 120  # the most states of a bundled case in CI
+SHARED_STATES = 600  # a larger case is worth a JVM of its own
 MAX_STATES = 30_000  # the most states of a slow one
 # CI runs these scenarios of ./scenarios only in the ideal world, and only with these protocols.
 LARGE = {
@@ -71,7 +72,9 @@ CI_CASES = [
     Case("late-unsubscribe-meets-queue", REPAIR, "ideal"),  # nor an UNS that passes a queue
     *(case for case in ERASED_FILTERS if case not in SMALL),
 ]
+OTHERS = {case: states for case, states in BUNDLED.items() if case not in CI_CASES}
+MEDIUM_CASES = [case for case, states in OTHERS.items() if states <= SHARED_STATES]
 SLOW_CASES = [
-    *(case for case, n in BUNDLED.items() if n <= MAX_STATES and case not in CI_CASES),
+    *(case for case, states in OTHERS.items() if SHARED_STATES < states <= MAX_STATES),
     *(Case(s, protocol, "real") for s in LARGE for protocol in (PUBLISHED, REPAIR)),
 ]

@@ -4,7 +4,7 @@ import pytest
 
 from formal import compare, tlc
 from formal.case import MODULAR, PUBLISHED, REPAIR, Case
-from formal.selection import CI_CASES, OTHER_READINGS, SLOW_CASES
+from formal.selection import CI_CASES, MEDIUM_CASES, OTHER_READINGS, SLOW_CASES
 from formal.walk import difference
 from roamcheck import check
 from roamcheck.checker.papers.mutants import apply
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.usefixtures("tlc_jar")
 
 @pytest.fixture(scope="module")
 def graphs(request, tlc_jar):
-    """Return TLC's graphs for the selected rows of CI_CASES, which can then share two JVMs."""
+    """Return TLC's graphs for the selected rows that use it, which can then share two JVMs."""
     rows = [row for row in request.session.items if row.path == request.path]
     rows = [row for row in rows if "graphs" in row.fixturenames]
     return tlc.graphs([row.callspec.params["case"] for row in rows])
@@ -28,7 +28,11 @@ def assert_agreement(case, graph):
     assert (counts.states, counts.transitions) == (len(graph.facts), graph.transitions)
 
 
-@pytest.mark.parametrize("case", CI_CASES, ids=str)
+@pytest.mark.parametrize(
+    "case",
+    [*CI_CASES, *(pytest.param(case, marks=pytest.mark.slow) for case in MEDIUM_CASES)],
+    ids=str,
+)
 def test_both_have_the_same_graph(case, graphs):
     assert_agreement(case, graphs[case])
 

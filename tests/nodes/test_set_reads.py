@@ -76,7 +76,7 @@ ONE_RESULT = {
 }
 ENTRANCES = {
     "check": roamcheck.check,
-    "hunt": lambda path: roamcheck.hunt(path, examples=40, workers=1),
+    "hunt": lambda path: roamcheck.hunt(path, examples=40, workers=1, first=True),
 }
 # Three kinds of read, and a correct idiom. CI runs these in every place.
 BASIC_FORMS = [

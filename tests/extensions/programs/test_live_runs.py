@@ -126,7 +126,7 @@ def test_a_seed_gives_the_same_result_under_any_hash_seed(strategy, tmp_path):
             " != [b'HELLO\\n', b'']])\n"
         )
     command = [sys.executable, "-m", "roamcheck", "hunt", f"{model}:net", "--json", "-"]
-    command += ["--strategy", strategy, "--seed", "3", "--seeds", "8", "--workers", "1"]
+    command += ["--strategy", strategy, "--seed", "3", "--seeds", "8", "--first"]
     results = []
     for hash_seed in "12":
         environment = {**os.environ, "PYTHONHASHSEED": hash_seed}

@@ -266,7 +266,9 @@ def test_a_trial_that_fails_without_its_fault_reports_a_violation(monkeypatch):
     assert not result.warning_traces
 
 
-@pytest.mark.parametrize(("model", "seeds"), [(vote, 32), (order, 2)])
+@pytest.mark.parametrize(
+    ("model", "seeds"), [(vote, 32), pytest.param(order, 2, marks=pytest.mark.slow)]
+)
 def test_workers_give_the_same_doubt_and_trace(model, seeds):
     alone, shared = hunt(model, seeds), hunt(model, seeds, workers=2)
     assert shared.warnings == alone.warnings

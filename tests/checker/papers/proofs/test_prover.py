@@ -420,8 +420,9 @@ def test_prove_rejects_bad_input_in_one_line(args, message):
 
 # A proof takes up to a minute, so each protocol gets one set of readings, and each family both.
 AMENDED = ("phoenix", "modular", "mft-pubsub-2023")
-# CI proves the repair and the small protocols. The tests of mutants guard against false proofs.
-COSTLY = ("modular-2016", "modular", "mft-pubsub", "mft-pubsub-2023")
+# CI proves the small protocols here, and the repair in test_transfer.py. The tests of mutants guard
+# against false proofs.
+COSTLY = ("modular-2016", "modular", "mft-pubsub", "mft-pubsub-2023", "mft-pubsub-r")
 
 
 @pytest.fixture(scope="module")

@@ -101,6 +101,7 @@ def transitions(entries):
         yield before, step, arguments, (before := state.copy())
 
 
+@pytest.mark.slow  # in CI, test_transfer.py proves them through the command
 def test_z3_proves_every_lemma():
     lemmas = {lemma for theorem in theorems.THEOREMS.values() for lemma in theorem.lemmas}
     assert all(discharge(lemma()) > 0 for lemma in (theorems.induction, *lemmas))

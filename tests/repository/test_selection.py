@@ -131,7 +131,7 @@ def test_ci_hides_its_programs_from_make_check_only(tmp_path, program):
 def rows_of(target, folder):
     """Return the rows of TIERS that a target of the Makefile selects."""
     commands = subprocess.check_output(["make", "--dry-run", target], cwd=ROOT, text=True)
-    selection = re.findall(r"/pytest .* -m '(.*)'", commands)[-1]
+    selection = re.findall(r"--junitxml.* -m '(.*)'", commands)[-1]
     return {*re.findall(r"PASSED .*::test_(\w+)", run_pytest(TIERS, folder, "-m", selection))}
 
 

@@ -339,7 +339,7 @@ def try_mutants(mutants: Sequence[Mutant], tests: Sequence[str]) -> list[str]:
     trial = Trial(mutants)
     with TemporaryDirectory() as folder:
         options = ["-qq", "--tb=no", "--disable-warnings", f"--basetemp={folder}/tests"]
-        options.append("--override-ini=filterwarnings=")  # `passes` applies no row's own filters
+        options.append("--override-ini=filterwarnings=ignore")  # rows apply no filters here
         selection = ["-m", "not slow and not needs", "-k", "not spark"]
         pytest.main([*options, *selection, *tests], [trial])
     return trial.outcomes

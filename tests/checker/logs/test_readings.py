@@ -14,6 +14,8 @@ from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck
 from support.logs import save_logs
 
+pytestmark = pytest.mark.quick
+
 
 class Cache(Node):
     def __init__(self, lasts=2):

@@ -136,6 +136,7 @@ def test_logs_are_shown_once_and_a_trace_with_a_process_id_replays(tmp_path):
 
 
 @pytest.mark.parametrize("setup", ["", "logging.basicConfig(level=logging.INFO)"])
+@pytest.mark.filterwarnings("default::UserWarning")
 def test_logs_and_warnings_are_shown_as_the_program_has_configured(setup, tmp_path):
     body = """
         logging.getLogger("app").info("detail")

@@ -14,7 +14,6 @@ This is for display only. The caller must compare the result with that of the re
 from __future__ import annotations
 
 import ast
-import linecache
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -24,6 +23,8 @@ from inspect import getattr_static
 from itertools import count, pairwise
 from types import CodeType, FunctionType, MethodType
 from typing import Any, NamedTuple
+
+from roamcheck.nodes.support.inspection import source_text
 
 from .bytecode import SUSPENDS
 from .origins import Origin, origin_of
@@ -98,7 +99,7 @@ def source_of(function: FunctionType) -> Definition | None:
     code = function.__code__
     if code.co_flags & SUSPENDS or origin_of(function.__globals__) is not Origin.USER:
         return None
-    source = "".join(linecache.getlines(code.co_filename, function.__globals__))
+    source = source_text(code.co_filename, function.__globals__)
     trees = definitions(source).get((code.co_name, code.co_firstlineno), [])
     if len(trees) > 1:  # lambdas on one line, of which the outer ones come first
         trees = [tree for tree in trees if is_compiled_from(code, tree)][-1:]

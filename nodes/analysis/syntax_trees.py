@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ast
-import linecache
 import sys
 import warnings
 from collections.abc import Iterable, Sequence
@@ -11,6 +10,7 @@ from functools import lru_cache
 from types import CodeType
 from typing import Any
 
+from roamcheck.nodes.support.inspection import source_text
 from roamcheck.nodes.support.records import record
 
 from .bytecode import imports
@@ -70,7 +70,7 @@ def parse_functions(compiled: Iterable[Compiled]) -> tuple[list[Function], list[
     files: dict[str, dict[tuple[str, int], list[Definition]]] = {}
     for code, namespace in compiled:
         if (file := code.co_filename) not in files:
-            files[file] = definitions("".join(linecache.getlines(file, namespace)))
+            files[file] = definitions(source_text(file, namespace))
         trees = files[file].get((code.co_name, code.co_firstlineno), [])
         functions += [Function(code, namespace, tree) for tree in trees]
         # Dataclasses generate functions, and so does the compiler, to evaluate annotations.

@@ -5,7 +5,6 @@ from __future__ import annotations
 import ast
 import datetime
 import io
-import linecache
 import logging
 import time
 from functools import lru_cache
@@ -16,7 +15,7 @@ from typing import Any
 
 from roamcheck.nodes.analysis.bytecode import argument_count
 from roamcheck.nodes.support import observer
-from roamcheck.nodes.support.inspection import is_a
+from roamcheck.nodes.support.inspection import is_a, source_text
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .reachability import GLOBAL_RANDOM
@@ -145,7 +144,7 @@ def is_only_printed(frame: FrameType) -> bool:
     """Return whether the call that `frame` is making is an argument of `print` or of a logger."""
     code = frame.f_code
     line, _, column, _ = next(islice(code.co_positions(), frame.f_lasti // 2, None))
-    source = "".join(linecache.getlines(code.co_filename, frame.f_globals))
+    source = source_text(code.co_filename, frame.f_globals)
     for call in call_statements(source) if line and column is not None else ():
         span = (call.lineno, call.col_offset), (call.end_lineno, call.end_col_offset)
         if span[0] < (line, column) < span[1]:

@@ -13,7 +13,6 @@ That code may call functions and read globals, since the guards watch those as t
 from __future__ import annotations
 
 import ast
-import linecache
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import fields, is_dataclass
@@ -23,6 +22,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.syntax_trees import parse
+from roamcheck.nodes.support.inspection import source_text
 
 from .reachability import CachedFunction, Scan
 from .shared_state import cached_results
@@ -58,7 +58,7 @@ def is_memo(path: str, scan: Scan) -> bool:
     is_imported = any(name in code.co_names and s is not home for code, s in scan.code.values())
     if aliases > 1 or is_imported:
         return False
-    source = "".join(linecache.getlines(home.get("__file__", ""), home))
+    source = source_text(home.get("__file__", ""), home)
     is_plain_data = all(is_plain(entry) for table in tables for entry in table.items())
     return is_plain_data and has_one_memo_site(source, name, is_call)
 

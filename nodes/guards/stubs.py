@@ -6,7 +6,6 @@ A node class lists its stubs by dotted name in `Node.stubs`.
 from __future__ import annotations
 
 import ast
-import linecache
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
@@ -22,7 +21,7 @@ from roamcheck.nodes.analysis.syntax_trees import parse
 from roamcheck.nodes.class_node import CURRENT, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.objects.references import References
-from roamcheck.nodes.support.inspection import is_module
+from roamcheck.nodes.support.inspection import is_module, source_text
 
 from .loaded_modules import may_hold
 from .reachability import resolve_global
@@ -228,7 +227,7 @@ def is_only_read_by(stub: CodeType, alias: str, namespace: dict[str, Any]) -> bo
     """
     if namespace.get("__file__") != stub.co_filename:
         return False
-    tree = parse("".join(linecache.getlines(stub.co_filename, namespace)))
+    tree = parse(source_text(stub.co_filename, namespace))
     names = (node for node in ast.walk(tree) if isinstance(node, ast.Name) and node.id == alias)
     reads = {name.lineno for name in names if isinstance(name.ctx, ast.Load)}
     own_lines = {line for code in nested_code(stub) for _, _, line in code.co_lines()}

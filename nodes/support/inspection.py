@@ -9,6 +9,7 @@ So the checker uses the functions here, which read only what an object stores.
 
 from __future__ import annotations
 
+import linecache
 from annotationlib import Format
 from collections import OrderedDict, deque
 from collections.abc import Callable
@@ -169,3 +170,9 @@ def dict_getter() -> Any:
 def is_module(value: object) -> TypeGuard[ModuleType]:
     """Return whether a value is a plain module, even while `host_threads.py` changes its class."""
     return type(value) is ModuleType or "_thread_view" in vars(type(value))
+
+
+def source_text(file: str, namespace: dict[str, Any]) -> str:
+    """Return the text of a module's file, or "". Its loader may have it, as in a zip file."""
+    has_loader = getattr(namespace.get("__spec__"), "loader", None) is not None
+    return "".join(linecache.getlines(file, namespace if has_loader else None))  # or it would warn

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import ast
 import dataclasses
-import linecache
 import sys
 import warnings
 from collections.abc import Collection
@@ -23,6 +22,7 @@ from types import FrameType
 from roamcheck.nodes.analysis.bytecode import is_for_display
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
 from roamcheck.nodes.recording import untraced
+from roamcheck.nodes.support.inspection import source_text
 from roamcheck.spec.copying import replace
 
 COPYING = (tuple, list, set, frozenset, sorted, reversed)
@@ -66,7 +66,7 @@ index_of = lru_cache(maxsize=32)(SourceIndex)
 
 
 def source_of(frame: FrameType) -> SourceIndex:
-    return index_of("".join(linecache.getlines(frame.f_code.co_filename, frame.f_globals)))
+    return index_of(source_text(frame.f_code.co_filename, frame.f_globals))
 
 
 def is_logging(frame: FrameType) -> bool:

@@ -9,7 +9,7 @@ from hypothesis import given, settings, strategies
 
 from roamcheck.nodes.support import observer
 from roamcheck.nodes.support.tracers import is_own_tracer
-from support import costs
+from support import batches, costs
 from support.libraries import mark_library_rows
 from support.outside import find_program, mark_tlc_rows
 from support.tables import fail_if_drawn, mark_undrawn_rows
@@ -125,6 +125,16 @@ def connect_url(tmp_path_factory):
 
 def pytest_addoption(parser):
     parser.addoption("--record-costs", action="store_true", help="Write tests/costs.toml.")
+    parser.addoption("--in-batches", action="store_true", help="Run whole files on every core.")
+    parser.addoption("--batch", help="The folder of one batch. Only --in-batches passes it.")
+
+
+@pytest.hookimpl(tryfirst=True)  # before the JUnit report is opened
+def pytest_configure(config):
+    if config.option.batch:
+        config.pluginmanager.register(batches.Batch(config))
+    elif config.option.in_batches:
+        config.pluginmanager.register(batches.Dispatcher(config))
 
 
 def pytest_ignore_collect(collection_path, config):
@@ -157,7 +167,6 @@ def pytest_collection_modifyitems(items):
     mark_undrawn_rows(items)
     mark_tlc_rows(items)
     costs.mark_quick_rows(items)
-    costs.put_dear_files_first(items)
 
 
 def pytest_runtest_setup(item):

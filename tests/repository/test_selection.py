@@ -9,6 +9,7 @@ from shutil import which
 import pytest
 
 from support import costs
+from support.batches import batches_of
 from support.outside import INSTALLED_BY_CI
 from support.sources import files_in
 from support.tables import draw, sample
@@ -53,15 +54,18 @@ def test_unmarked(number):
 """
 
 
-def run_pytest(text, folder, *options, **environment):
-    """Run `text` as a file of tests under this suite's hooks, and return the output."""
+def run_pytest(*arguments, **environment):
+    return pytest_process(*arguments, **environment).stdout
+
+
+def pytest_process(text, folder, *options, **environment):
+    """Run `text` as a file of tests under this suite's hooks."""
     (folder / "test_rows.py").write_text(text)
     command = [sys.executable, "-m", "pytest", "-c", ROOT / "pyproject.toml", "-p", "conftest"]
     command += ["-rA", "--rootdir", folder, "-o", f"pythonpath={ROOT / 'tests'}", *options]
-    done = subprocess.run(
+    return subprocess.run(
         [*command, "test_rows.py"], cwd=folder, env=environment, capture_output=True, text=True
     )
-    return done.stdout
 
 
 def test_a_sample_draws_no_row_that_skips(tmp_path):
@@ -155,6 +159,27 @@ def test_slow(): pass
 )
 def test_each_row_of_a_new_file_has_a_tier(target, rows, tmp_path):
     assert rows_of(target, tmp_path) == rows
+
+
+@pytest.mark.parametrize(
+    ("text", "summary", "code"),
+    [
+        ("def test_a(): pass\ndef test_b(): pass", "2 passed", 0),
+        ("def test_a(): pass\ndef test_b(): assert 0", "1 failed, 1 passed", 1),
+        ("import absent", "1 error", 1),
+        ("import os\ndef test_a(): os._exit(0)", "1 error", 1),
+        ("import pytest\ndef test_a(): pytest.exit('x')", "1 error", 1),
+    ],
+    ids=["pass", "failure", "import", "crash", "exit"],
+)
+def test_a_batch_passes_only_if_its_rows_have(text, summary, code, tmp_path):
+    done = pytest_process(text, tmp_path, "--in-batches")
+    assert (summary in done.stdout.splitlines()[-1], done.returncode) == (True, code), done.stdout
+
+
+def test_each_file_is_in_one_batch():
+    files = files_in(ROOT / "tests", "**/test_*.py")
+    assert sorted(file for batch in batches_of(files) for file in batch) == sorted(files)
 
 
 def test_the_record_of_costs_names_real_files():

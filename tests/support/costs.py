@@ -1,4 +1,4 @@
-"""Choose the quick tier, and the order of the files, by what each file has cost in CI.
+"""Choose the quick tier by what each file has cost in CI.
 
 `costs.toml` has the seconds of each dear file. A file that it lacks, such as a new one, is quick.
 """
@@ -24,11 +24,6 @@ def mark_quick_rows(items):
     for item in items:
         if item.path not in COSTS:
             item.add_marker("quick")
-
-
-def put_dear_files_first(items):
-    """Keep every core busy until the end."""
-    items.sort(key=lambda item: -COSTS.get(item.path, 0))
 
 
 def seconds_by(separator, reporter):

@@ -130,6 +130,10 @@ class NetworkHooks(Hooks):
         """
         return {}
 
+    def drawn_bounds(self) -> Mapping[str, range]:
+        """Return the values that some random runs give to a bound that has its default."""
+        return {}
+
     def move_role(self, function: str) -> str:
         """Return the role of a function from `Network.may`, for runs that repeat one kind of move.
 

@@ -3,7 +3,8 @@
 Most are called after every step. But a property that reads the whole network, or every pair of
 nodes, gets slower as the network grows. In a large network of N nodes, such a property is thinned:
 it is called only every N steps, and at `catch_up`. The scheduler calls `catch_up` when the network
-is quiescent, before a move, before much time passes, and at the end.
+is quiescent, before a move, before much time passes, and at the end. In some runs it does so after
+every step, so that a brief violation is not always missed.
 
 A thinned `acyclic` (no routing loops) is usually called only when `loops.py` suspects a loop.
 """

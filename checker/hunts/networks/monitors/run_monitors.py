@@ -26,12 +26,17 @@ MAX_EXACT_NODES = 8  # up to this size, a property of all nodes costs about as m
 
 
 class RunMonitors:
-    def __init__(self, layout: SparseLayout, declared: Sequence[RunProperty]) -> None:
+    """With `is_exact`, even a thinned invariant is called after each step that concerns it."""
+
+    def __init__(
+        self, layout: SparseLayout, declared: Sequence[RunProperty], is_exact: bool = False
+    ) -> None:
         def of_kind(*kinds: PropertyKind | None) -> list[WatchedProperty]:
             return [p for p in declared if isinstance(p, WatchedProperty) and p.kind in kinds]
 
         self.layout = layout
         self.declared = declared
+        self.is_exact = is_exact
         self.judgement = Judgement()
         self.is_large = len(layout.nodes) > MAX_EXACT_NODES
         watched = of_kind(PropertyKind.EVERY_STATE, PropertyKind.REACHABILITY)
@@ -72,7 +77,7 @@ class RunMonitors:
         if self.responses.followed:
             self.responses.observe(after, changed, position, layout.now)
         self.invariants.observe(after, changed)
-        if self.is_large and not position % len(layout.nodes):
+        if self.is_large and (self.is_exact or not position % len(layout.nodes)):
             self.invariants.catch_up(after)
         return changed
 
@@ -123,9 +128,8 @@ class RunMonitors:
 
     def thinned_names(self) -> frozenset[str]:
         """Return the properties of which this run may have missed a brief violation."""
-        return frozenset(
-            prop.name for prop in (*self.invariants.sampled(), *self.responses.postponed)
-        )
+        sampled = () if self.is_exact else self.invariants.sampled()
+        return frozenset(prop.name for prop in (*sampled, *self.responses.postponed))
 
 
 def is_false(prop: WatchedProperty, state: SparseState) -> bool:

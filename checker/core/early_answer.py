@@ -1,7 +1,7 @@
-"""End the search of an infinite model once no property is left to decide.
+"""End a large search once every required property has its trace, and one has failed.
 
-Going on could only find exceptions, and would always run into the limit of states. A model that
-merely keeps growing may be finite, so its search goes on.
+Going on could only find exceptions. A small model still finishes, so that its counts are whole, but
+one that is provably infinite stops sooner.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 # never diagnosed.
 LEAST_STATES = 10_000
 LEAST_PROGRAM_STATES = 1_000
+FINITE_FACTOR = 10  # a model that may be finite gets this many times those states
 NEAR_LIMIT = 5  # a limit below this many times those states is simply awaited
 
 
@@ -64,7 +65,8 @@ class EarlyAnswer:
             if observe is not None:
                 observe(progress)
             is_due = progress.states >= self.least_states and self._is_answered(model, has_raised)
-            if is_due and self._is_infinite():
+            is_large = progress.states >= FINITE_FACTOR * self.least_states
+            if is_due and (is_large or self._is_infinite()):
                 self.has_stopped = True
                 raise AbandonSearch
 
@@ -72,15 +74,19 @@ class EarlyAnswer:
 
     def explained(self, result: Result) -> Result:
         """Return `result` with the reason why its search was ended."""
-        stats = replace(result.stats, stopped=ANSWERED_EARLY, diagnosis=self.diagnosis)
+        known = self.diagnosis if self.diagnosis and self.diagnosis.kind == "infinite" else None
+        stats = replace(result.stats, stopped=ANSWERED_EARLY, diagnosis=known)
         return replace(result, stats=stats)
 
     def _is_answered(self, model: Model, has_raised: bool) -> bool:
-        """Return whether something has failed, and every property has its trace."""
+        """Return whether something has failed, and every required property has its trace."""
         # A path through a model with another layout of the state may not replay.
         paths = [each for each in self.check.recorder.found if each.model.layout is model.layout]
-        has_failed = has_raised or not all(each.is_witness for each in paths)
-        return has_failed and {p.name for p in model.properties} <= {each.name for each in paths}
+        system = self.check.builder.system
+        names = (prop.name for prop in model.properties)
+        required = {name for name in names if system.is_required(name) or name in system.selected}
+        has_failed = has_raised or any(p.name in required and not p.is_witness for p in paths)
+        return has_failed and required <= {each.name for each in paths}
 
     def _is_infinite(self) -> bool:
         system = self.check.builder.system

@@ -17,6 +17,7 @@ from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.checker.verdicts.verdict import Holds, Unreachable
 from roamcheck.model.compiler.faults.registry import opens_connections
 from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.support.call_limit import TooManyCalls
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .networks.buildable import BuildableNetwork
@@ -30,12 +31,17 @@ GROWTH = 20  # a second search stops at this many times the size of the first
 LEAST_STATES = 100_000
 LEAST_PROGRAM_STATES = 1_000
 LEAST_DEPTH = 500
+# Calls of handlers cost far more than states. A finite search soon makes few new ones.
+CALL_GROWTH, LEAST_CALLS = 5, 75_000
 # A search that cannot end can only add a counterexample to the doubt. So it gets `GROWTH` times the
 # states of the first search only within this range, and beyond it twice those states.
 BRIEF_STATES = 3_000, 20_000
-PILED_UP = (
-    "the search for that cannot end, since connections whose end nobody has noticed pile up;"
-    " capacity=2 bounds them"
+TOO_LARGE = "the search for that grew too large, and was stopped"
+PILE_CAPACITY = 2
+PILED_UP = CodedWarning(
+    Code.PARTLY_TRIED,
+    "connections whose end nobody has noticed can pile up, so overlapping reconnects were tried"
+    f" only with capacity={PILE_CAPACITY}",
 )
 
 
@@ -144,6 +150,8 @@ def tried[R: Result](result: R, trial: Trial, search: Callable[[Trial], Result],
     except KeyboardInterrupt:
         stopped = replace(result, stats=replace(result.stats, interrupted=True))
         return unsettled(stopped, trial, "the search for that was stopped")
+    except TooManyCalls:
+        return unsettled(result, trial, TOO_LARGE)
     except (MemoryError, RoamcheckError) as error:
         why = str(error).partition("\n")[0] or "out of memory"
         return unsettled(result, trial, f"the search for that failed ({why})")
@@ -174,15 +182,14 @@ def tried[R: Result](result: R, trial: Trial, search: Callable[[Trial], Result],
             return tried(replacing(result, trial, doubts), rest, search, gate)
     if assumption == TICK and not failed:  # the tick may still be too coarse
         doubts = TICK.signs(second.warnings)
+    doubts += [PILED_UP] * (PILED_UP in second.warnings and not failed)
     return replacing(result, trial, doubts)
 
 
 def why_undecided(second: Result, name: str) -> str:
     if second.stats.complete:
         return f"{name} is then undecided ({second[name].reason})"
-    if second.stats.stopped == PILED_UP:
-        return PILED_UP
-    return "the search for that grew too large, and was stopped"
+    return TOO_LARGE
 
 
 def unsettled[R: Result](result: R, trial: Trial, why: str) -> R:

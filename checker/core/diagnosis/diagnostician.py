@@ -13,6 +13,7 @@ from weakref import WeakKeyDictionary
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.core.system import ModelBuilder
+from roamcheck.checker.engines import DEEP_LEVELS
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.support.system_memory import OUT_OF_MEMORY
 from roamcheck.checker.support.text import escape_controls, wrap_words
@@ -20,6 +21,8 @@ from roamcheck.checker.support.time_limit import is_out_of_time, run_in_overtime
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.nodes.support.records import record
+
+from .deadline import OutOfTime
 
 if TYPE_CHECKING:
     from roamcheck.checker.verdicts.diagnosis import Diagnosis
@@ -50,7 +53,16 @@ class Diagnostician:
         from .explain import diagnose
 
         assert isinstance(self.builder.system, NetworkSystem)
-        diagnosis = diagnose(self.builder.system, progress.states, NOTE_EFFORT, seconds)
+        interim: list[Diagnosis] = []
+        system = self.builder.system
+        # In so deep a search, something probably grows, which is worth knowing early.
+        seconds = max(seconds, OVERTIME * (progress.depth > DEEP_LEVELS))
+        try:
+            diagnosis = diagnose(system, progress.states, NOTE_EFFORT, seconds, interim.append)
+        except OutOfTime:
+            if not interim or interim[-1].cycle is None:
+                raise
+            diagnosis = interim[-1]
         total = diagnosis.states
         # The model fits the state limit, so the delay has another cause, such as starting Spark.
         if total is not None and total <= (self.options.max_states or inf):
@@ -84,6 +96,8 @@ class Diagnostician:
                 from .explain import diagnose
 
                 diagnosis = diagnose(system, stats.states)
+                if diagnosis.cycle is None and (noted := NOTED.get(self.builder)) and noted.cycle:
+                    diagnosis = noted
                 stats = replace(stats, diagnosis=replace(diagnosis, limit=self.limit_of(result)))
         except KeyboardInterrupt:
             stats = replace(stats, interrupted=True)

@@ -192,11 +192,11 @@ def redialling():
 
 
 @pytest.mark.parametrize("model", [flapping, redialling])
-def test_endless_reconnects_get_a_brief_search_and_keep_the_doubt(monkeypatch, model):
+def test_endless_reconnects_get_a_brief_search_and_then_a_bounded_one(monkeypatch, model):
     monkeypatch.setattr(second_search, "BRIEF_STATES", (100, 100))
     result = check(model())
-    assert (result.exit_code, codes(result)) == (3, ["transport"])
-    assert second_search.PILED_UP in result.warnings[0]
+    assert (result.exit_code, codes(result)) == (0, ["partly-tried"])
+    assert "capacity=2" in result.warnings[0]
 
 
 class Impatient(Node):

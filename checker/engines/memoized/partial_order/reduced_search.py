@@ -29,6 +29,7 @@ from .stubborn import StubbornSets
 
 # A pass gives up after this many states in which no step could be postponed.
 MAX_UNREDUCED_STATES = 10_000
+MESSAGES_PER_STATE = 50  # so many in the channels cost about as much as a state itself
 MAX_FULL_PASSES = 4  # all passes together may visit about this many times `max_states`
 # A deep pass gives up once it has taken this much memory, plus MAX_BYTES_PER_STATE for each state.
 # If each step lengthens a channel or a list, the memory grows with the square of the depth.
@@ -73,6 +74,12 @@ class ReducedSearch(ReferenceSearch):
     @property
     def is_deep(self) -> bool:
         return len(self.levels) > DEEP_LEVELS
+
+    def work(self) -> int:
+        """Return the number of states, scaled up if the channels have grown long and slow."""
+        slots = self.state(self.states[-1])
+        messages = sum(len(value) for value in slots if isinstance(value, tuple))
+        return len(self.states) * (1 + messages // MESSAGES_PER_STATE)
 
     def watch_limits(self, i: int, observe: Callable[[Progress], None] | None) -> None:
         """Also pause a deep pass between two levels, each time that its states have doubled."""
@@ -174,7 +181,7 @@ def search_in_turns(
 ) -> Iterator[int | Exploration]:
     """Repeat the reduced search until a pass learns no new dependency, or stops early.
 
-    Yields the number of a deep pass's states at each pause, and finally the result.
+    Yields the `work` of a deep pass at each pause, and finally the result.
 
     `full` is the paused, unreduced search whose tables are shared, and `sets` records the
     dependencies. `max_states` limits each pass. `MAX_FULL_PASSES` limits their total work.
@@ -184,7 +191,7 @@ def search_in_turns(
         search = ReducedSearch(full, sets, max_states, max_depth, may_give_up, max_bytes)
         result = search.explore(observe)
         while search.is_paused and not result.interrupted:
-            yield len(search.states)
+            yield search.work()
             result = search.explore(observe)
         allowance -= len(search.states)
         # Another pass helps only if this one learned something and was not cut short.

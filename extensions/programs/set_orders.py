@@ -20,13 +20,13 @@ from roamcheck.nodes.analysis.origins import Origin, origin_of, top_level
 from roamcheck.nodes.analysis.usage import Read, Usage
 from roamcheck.nodes.calls.built_sets import all_orders, sampled_order
 from roamcheck.nodes.class_node import CURRENT
+from roamcheck.nodes.entropy.draws import MAX_COMBINATIONS, RUNNING
 from roamcheck.nodes.handlers import MAY_ORDER
 from roamcheck.nodes.values.identity import is_atomic
 from roamcheck.nodes.values.set_order import sample_warnings
 from roamcheck.nodes.values.set_slots import install, listen, plain_iterator
 from roamcheck.nodes.values.sets import SetIterator, has_one_order, place_of, usage_of
 
-from .entropy.draws import MAX_COMBINATIONS, RUNNING
 from .runtime.frames import is_users, module_of
 from .runtime.task_orders import is_indifferent
 from .wait_orders import MAX_PERMUTED, order_text

@@ -18,10 +18,10 @@ from types import FrameType
 from typing import Any, override
 
 from roamcheck.nodes.class_node import CURRENT
+from roamcheck.nodes.entropy.draws import RUNNING
 from roamcheck.nodes.values.set_slots import plain_iterator
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-from .entropy.draws import RUNNING
 from .runtime.fidelity import is_faithful
 from .runtime.frames import is_program_code, line_of
 from .runtime.task_orders import is_indifferent

@@ -74,9 +74,7 @@ class LiveSnapshot(Snapshot):
     """The state of a mutable node in a real or simulated run, where each handler call runs once."""
 
     @abstractmethod
-    def launch(
-        self, rng: RandomSource, uses_stubs: bool, readings: list[Reading] | None
-    ) -> LiveSnapshot:
+    def launch(self, rng: RandomSource, uses_stubs: bool, readings: list[Reading]) -> LiveSnapshot:
         """Build a new object, and return its state after `__init__`.
 
         `rng` makes its random choices. With `uses_stubs`, the functions that its class replaces

@@ -116,8 +116,8 @@ class NodeRunner:
         replaces during a check are replaced here too.
         """
         self.needs_launch = False
-        readings = self.readings if self.is_timed else None  # only a timed model has clocks
-        self.state = replace(self.state, node=self.state.node.launch(rng, uses_stubs, readings))
+        node = self.state.node.launch(rng, uses_stubs, self.readings)
+        self.state = replace(self.state, node=node)
         (execution,) = self.begin_step({}).call_branching(self.name, "start")
         line = self.take_readings()
         return self.commit(execution)._replace(line=line)

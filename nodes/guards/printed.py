@@ -55,26 +55,36 @@ def only_reaches_output(frame: FrameType, name: str) -> bool:
     )
 
 
-def is_result_printed(frame: FrameType, is_callee: Callable[[object], bool]) -> bool:
-    code = frame.f_code
-    position = next(islice(code.co_positions(), frame.f_lasti // 2, None))
-    scope = frame.f_globals | dict(frame.f_locals)
+def call_at(frame: FrameType) -> tuple[Function, ast.Call] | None:
+    """Return the source of a frame's function, and of the call that it is making."""
+    end = call_end(frame)
+    for function in parse_functions([(frame.f_code, frame.f_globals)])[0]:
+        for node in parents_under(function.tree):
+            if isinstance(node, ast.Call) and end == end_of(node):
+                return function, node
+    return None
 
+
+def call_end(frame: FrameType) -> tuple[int | None, int | None]:
+    """Return where a frame's current call ends. Its start would be a method's name at times."""
+    return next(islice(frame.f_code.co_positions(), frame.f_lasti // 2, None))[1::2]
+
+
+def end_of(node: ast.expr) -> tuple[int | None, int | None]:
+    return node.end_lineno, node.end_col_offset
+
+
+def is_result_printed(frame: FrameType, is_callee: Callable[[object], bool]) -> bool:
     def is_returned_to_output() -> bool:
         return frame.f_back is not None and is_result_printed(
-            frame.f_back, lambda callee: getattr(callee, "__code__", None) is code
+            frame.f_back, lambda callee: getattr(callee, "__code__", None) is frame.f_code
         )
 
-    for function in parse_functions([(code, frame.f_globals)])[0]:
-        flow = OutputFlow(function, scope, is_returned_to_output)
-        for node in flow.parents:
-            # For a method call that spans lines, the position starts at the method's name.
-            if isinstance(node, ast.Call) and position[1::2] == (
-                node.end_lineno,
-                node.end_col_offset,
-            ):
-                return is_callee(lookup(node.func, flow.scope)) and flow.is_printed(node)
-    return False
+    if (found := call_at(frame)) is None:
+        return False
+    function, call = found
+    flow = OutputFlow(function, frame.f_globals | dict(frame.f_locals), is_returned_to_output)
+    return is_callee(lookup(call.func, flow.scope)) and flow.is_printed(call)
 
 
 def is_global_printed(path: str, executed: Iterable[CodeType], scan: Scan) -> bool:

@@ -26,11 +26,17 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, nullcontext
 from functools import cache, partial
-from types import BuiltinFunctionType
-from typing import Any
+from types import BuiltinFunctionType, FrameType
+from typing import Any, override
 from weakref import WeakSet, ref
 
+from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, origin_of
+from roamcheck.nodes.entropy.draws import RUNNING, Draws, current_draws, outside_caller
+from roamcheck.nodes.entropy.generators import NATIVE, NATIVE_METHODS, generator_changes
+from roamcheck.nodes.entropy.identifiers import random_bytes, uuid_changes
 from roamcheck.nodes.guards.reachability import GLOBAL_RANDOM
+from roamcheck.nodes.handlers import MAY_BRANCH
+from roamcheck.nodes.learned import SettingKey
 from roamcheck.nodes.support.redirection import (
     DEFINITION,
     Change,
@@ -41,14 +47,11 @@ from roamcheck.nodes.support.redirection import (
     native_change,
     unredirected,
 )
+from roamcheck.programs.runtime.fidelity import is_faithful
 from roamcheck.programs.runtime.object_ids import ID_STUB, own_id
 from roamcheck.programs.runtime.time.functions import CLOCKS, CONVERSIONS, DATE_METHODS, TIME_STUBS
-from roamcheck.programs.runtime.time.readings import current_observer
+from roamcheck.programs.runtime.time.readings import ABSOLUTE, current_observer
 from roamcheck.programs.runtime.time.uses import CHECKER, module_of
-
-from .draws import RUNNING, Draws, current_draws, outside_caller
-from .generators import NATIVE, NATIVE_METHODS, generator_changes
-from .identifiers import random_bytes, uuid_changes
 
 BYTES = ("os.urandom", "os.getrandom", "ssl.RAND_bytes")
 TIMES = tuple(f"time.{name}{unit}" for name in CLOCKS for unit in ("", "_ns"))
@@ -60,6 +63,45 @@ SERVED = frozenset(
     | {f"{kind}.{name}" for kind in ("date", "datetime") for _, name, _, _ in DATE_METHODS}
 )
 STUBS_IN_USE: set[str] = set()  # avoids recursion if a stub calls the function it replaces
+
+
+class ProgramDraws(Draws):
+    """The draws of one step of a program, whose loop keeps their state."""
+
+    choosing_events = MAY_BRANCH
+    count_name, generator_name = "draws", "generator"
+    has_copied_generators = False
+
+    def __init__(self, effects: Any) -> None:
+        super().__init__(effects)
+        self.harmless = effects.definition.guards.declared
+        self.kept = vars(effects.node._loop)
+        self.clock = effects.node._loop.clock
+
+    @override
+    def serves(self, frame: FrameType, name: str) -> bool:
+        # Our event loop counts as the program, since it may call `uuid4` as an executor's job.
+        is_program = module_of(frame).startswith(("roamcheck.programs.", OWN_PROGRAMS))
+        origin = origin_of(frame.f_globals)
+        return is_program or origin not in (Origin.CHECKER, Origin.DIAGNOSTIC)
+
+    @override
+    def has_feature(self, feature: SettingKey) -> bool:
+        return is_faithful(feature)
+
+    @override
+    def may_seed_vary(self) -> bool:
+        readings = self.clock.readings
+        return self.has_fresh_value or (readings.detail >= ABSOLUTE and readings.may_be_read())
+
+    @override
+    def nanoseconds(self) -> int:
+        self.clock.readings.need_absolute()
+        return int(self.clock.time.now)
+
+    @override
+    def state(self, assumption: str) -> None:
+        self.effects.precision.assume(self.effects.name, assumption)
 
 
 def call_by_path(path: str, real: Any, /, *arguments: Any, **options: Any) -> Any:
@@ -234,8 +276,8 @@ def own_entropy(effects: Any) -> Iterator[None]:
     if kind not in BOUND_METHODS.searched_for:
         reachable = effects.definition.guards.shared.scan.visited.values()
         effects.unguarded(BOUND_METHODS.search, kind, reachable)
-    draws = Draws(effects)
-    clock = draws.loop.clock
+    draws = ProgramDraws(effects)
+    clock = draws.clock
     has_own_ids = clock.precision.limit((clock.name, "ids")) and ID_STUB not in kind.stubs
     ids = Redirections([attribute_change(builtins, "id", own_id)]) if has_own_ids else nullcontext()
     try:

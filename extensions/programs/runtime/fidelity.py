@@ -10,21 +10,20 @@ Up to release 0.5, the *stand-ins* that simulate these features were less faithf
 The first step that uses one of these features has the model rebuilt with the setting STAND_INS,
 which traces store. A trace without that setting is replayed with the old stand-ins.
 
-Up to release 0.15, no read was cut short, and no middle value of a draw was tried. Those choices
-have a setting each, which works in the same way.
+Up to release 0.15, no read was cut short, and no middle value of a draw was tried. Up to 0.16, a
+draw had no further values. Those choices have a setting each, which works in the same way.
 """
 
 from __future__ import annotations
 
 from roamcheck.nodes.class_node import CURRENT
-from roamcheck.nodes.learned import SettingKey
+from roamcheck.nodes.learned import COMPARED_DRAWS, MIDDLE_VALUES, SettingKey
 
 from .precision import precision_of
 
 STAND_INS: SettingKey = "", "stand-ins"  # of all nodes
 SHORT_READS: SettingKey = "", "short reads"
-MIDDLE_VALUES: SettingKey = "", "middle values"
-FEATURES = (STAND_INS, SHORT_READS, MIDDLE_VALUES)
+FEATURES = (STAND_INS, SHORT_READS, MIDDLE_VALUES, COMPARED_DRAWS)
 FAITHFUL = 1
 FORMER = 2
 

@@ -76,6 +76,7 @@ OPENING_EVENTS = {
 # Maps a function that works only on real files to a check. The check refuses calls that would need
 # the program's simulated disk. `disk/bypasses.py` fills this table.
 FILE_RULES: dict[str, Callable[[FrameType | None, tuple[Any, ...]], None]] = {}
+NEW_LOOP = "asyncio.selector_events.BaseSelectorEventLoop.__init__"
 FUNCTIONS = {
     **dict.fromkeys(("time.sleep", "select.select", "threading.Condition.wait"), BLOCKING),
     "os.pipe": PIPE,
@@ -85,6 +86,7 @@ FUNCTIONS = {
     "asyncio.Runner.run": OTHER_LOOP,
     "asyncio.new_event_loop": OTHER_LOOP,
     "asyncio.events.new_event_loop": OTHER_LOOP,
+    NEW_LOOP: OTHER_LOOP,
     "_interpreters.create": INTERPRETER,
     "os._create_environ": REAL_ENVIRONMENT,  # `os.reload_environ` calls it
 }
@@ -222,6 +224,8 @@ def refusing_stub(name: str, advice: str) -> Callable[..., Any]:
             return original(*arguments, **options)
         if name == "time.sleep" and RUNNING.job is not None:
             return RUNNING.job.sleep(*arguments)  # returns at once, and delays the job's result
+        if name == NEW_LOOP:
+            arguments[0]._closed = True  # or its finalizer would try to close it
         close_coroutines(arguments)
         refuse(name, advice)
 

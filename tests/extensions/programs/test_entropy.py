@@ -10,9 +10,9 @@ import pytest
 
 from roamcheck import ModelError, Network, Program, check, replay
 from roamcheck.model.classes.lowering import class_nodes
+from roamcheck.nodes.entropy.draws import FRACTIONS, MAX_COMBINATIONS
+from roamcheck.nodes.entropy.generators import is_seeded
 from roamcheck.nodes.outcomes import HandlerCall
-from roamcheck.programs.entropy.draws import FRACTIONS, MAX_COMBINATIONS
-from roamcheck.programs.entropy.generators import is_seeded
 from support.one_program import OneProgram
 
 UNSEEDED = random.Random()

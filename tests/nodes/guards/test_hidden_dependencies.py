@@ -1,6 +1,7 @@
 """Each hazard and each harmless idiom, in a frozen node, a class node, a move and a property."""
 
 import os
+import re
 import sys
 from textwrap import indent
 
@@ -349,7 +350,9 @@ def test_value_that_is_logged_and_used_does_not_pass(run, kind, module, body):
 @pytest.mark.parametrize(("kind", "module", "body", "name"), cases(EXTERNAL, KINDS))
 def test_clock_randomness_and_process_are_reported(run, kind, module, body, name):
     is_of_process = name in ("os.getpid", "os.getppid", "os.putenv")
-    if "socket" in name or (kind == "class" and not is_of_process):
+    if kind == "class" and re.search("random|uuid", body):  # a draw; see test_draws.py
+        assert run(kind, module, body).ok == ("assert" not in body)
+    elif "socket" in name or (kind == "class" and not is_of_process):
         with pytest.raises(ModelError, match=rf"calls {name}\(\) at "):
             run(kind, module, body)
     else:

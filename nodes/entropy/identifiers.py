@@ -1,11 +1,11 @@
-"""Give a checked program repeatable random bytes and UUIDs.
+"""Give a checked node repeatable random bytes and UUIDs.
 
 `uuid4` and `secrets` are built on `os.urandom`, so replacing that covers them. The other UUID
 functions need their own replacements. They would read the real network card and clock, and keep
-counters in the `uuid` module, which all programs share.
+counters in the `uuid` module, which all nodes share.
 
 `draws` supplies the running step's fresh values: hashes of the node's name and a counter,
-`draws.loop.draws`. These differ between nodes and between calls, but not when a step is repeated.
+`draws.count`. These differ between nodes and between calls, but not when a step is repeated.
 """
 
 from __future__ import annotations
@@ -37,12 +37,6 @@ def getnode(draws: Draws) -> int:
     return int.from_bytes(shake_128(draws.effects.name.encode()).digest(6))
 
 
-def nanoseconds(draws: Draws) -> int:
-    """Return the program's time since 1970, and make the absolute time part of its state."""
-    draws.loop.clock.readings.need_absolute()
-    return int(draws.loop.clock.time.now)
-
-
 def gregorian(version: int, draws: Draws, node: Any = None, clock_seq: Any = None) -> uuid.UUID:
     """Return a UUID of version 1 or 6.
 
@@ -51,7 +45,7 @@ def gregorian(version: int, draws: Draws, node: Any = None, clock_seq: Any = Non
     high bits first so that it sorts by time.
     """
     sequence = draws.fresh_number(2**14)
-    time = GREGORIAN_OFFSET + nanoseconds(draws) // 100 + draws.loop.draws
+    time = GREGORIAN_OFFSET + draws.nanoseconds() // 100 + draws.count
     if version == 1:
         high = time % 2**32 << 32 | (time >> 32) % 2**16 << 16 | time >> 48
     else:
@@ -64,8 +58,8 @@ def gregorian(version: int, draws: Draws, node: Any = None, clock_seq: Any = Non
 def uuid7(draws: Draws) -> uuid.UUID:
     """Return a UUID of version 7: the time, the draw counter (for order), and a fresh tail."""
     tail = draws.fresh_number(2**40)
-    milliseconds = nanoseconds(draws) // 1_000_000
-    return uuid.UUID(int=milliseconds << 80 | 7 << 76 | VARIANT | draws.loop.draws << 40 | tail)
+    milliseconds = draws.nanoseconds() // 1_000_000
+    return uuid.UUID(int=milliseconds << 80 | 7 << 76 | VARIANT | draws.count << 40 | tail)
 
 
 FUNCTIONS: dict[str, Callable[..., Any]] = {
@@ -77,7 +71,7 @@ FUNCTIONS: dict[str, Callable[..., Any]] = {
 
 
 def call_function(answer: Any, name: str, original: Any, /, *arguments: Any, **options: Any) -> Any:
-    """Call `answer` if a program is calling `name`, such as "uuid.uuid1", and else `original`."""
+    """Call `answer` if a node is calling `name`, such as "uuid.uuid1", and else `original`."""
     if (draws := current_draws(name)) is None:
         return original(*arguments, **options)
     return answer(draws, *arguments, **options)

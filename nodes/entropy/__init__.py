@@ -1,0 +1,8 @@
+"""Replace a checked node's random numbers and UUIDs with values that the checker controls.
+
+Read `draws.py` first, which decides what values are tried. `generators.py` and `identifiers.py`
+build `random` and `uuid` on it, and `serving.py` redirects a class node's calls to them.
+
+A *choice* makes the checker run the step once for each option. A *fresh* value is the next in the
+node's own repeatable sequence.
+"""

@@ -17,7 +17,8 @@ from roamcheck.app import api
 from roamcheck.checker.core.system import System
 from roamcheck.checker.papers.config import make_config
 from roamcheck.checker.papers.scenario_files import load_scenario
-from roamcheck.checker.papers.variants.variant import Variant, is_variant_file, load_variant
+from roamcheck.checker.papers.variants.parameters import is_variant_file
+from roamcheck.checker.papers.variants.variant import Variant, load_variant
 from roamcheck.checker.support.windows import relative_path
 from roamcheck.model.papers.scenario import Expectation, Expected, Scenario
 from roamcheck.model.papers.scenario.tables import choices_hint

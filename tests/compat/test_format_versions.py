@@ -58,6 +58,7 @@ FILES = {
     "sweep/10": "0.13.0/loss/sweep.json",
     "sweep/11": "0.14.0/sizes/sweep.json",
     "sweep/12": "one-gate/doubted/sweep.json",
+    "sweep/13": "study/bursts/sweep.json",
     "outcomes/1": "0.6.0/deviations/jobs/part-dcd90fea-f3ea-4995-a6df-343599f9d4ec.parquet",
     "outcomes/2": "0.7.0/outcomes.parquet",
     "grid/1": "b2185363/grid/grid.json",
@@ -150,6 +151,13 @@ def test_logs_are_a_run_of_their_model(release, model, steps):
     assert output.startswith(f"a run of the model: 4 lines, {steps} steps")
 
 
+def test_logs_of_acknowledged_links_are_a_run_of_their_scenario():
+    folder = SAMPLES / "0.16.0" / "acknowledged"
+    options = "--protocol=mft-pubsub-r", "--reading=acknowledged-links=on"
+    output = output_of("validate", folder, "--of", "client-then-broker", *options)
+    assert output.startswith("a run of the model")
+
+
 REPORTED = {
     "grid/1": "losses=1 35 violated in 4 steps violated in 5 steps",
     "sweep/2": "copies=1 0.1 0.19 0.19 copies=2 0.1 0.0361 0.0361",  # records of probability/1
@@ -162,6 +170,7 @@ REPORTED = {
     "sweep/10": "46.9 (0–99.6) mft-pubsub, 43.8% still stored",
     "sweep/11": "Failing runs by nodes",
     "sweep/12": "has a doubt in 1 configuration",
+    "sweep/13": "expiry.cap-1.ttl-4 (bursts of 4), 31.2% given up",
 }
 
 

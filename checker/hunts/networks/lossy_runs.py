@@ -12,6 +12,7 @@ from typing import Any
 
 from roamcheck.checker.delivery import DeliveryCounts, ModelWorkload, Script, Workload
 from roamcheck.checker.graphs.adjacency import Graph
+from roamcheck.checker.radio_loss import LossModel
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.warning_codes import CodedWarning
 
@@ -30,8 +31,8 @@ class ModelRun(Script):
     running: RunningNetwork
     warnings: Sequence[CodedWarning] = ()
 
-    def __init__(self, workload: ModelWorkload, seed: int, rate: float) -> None:
-        super().__init__(workload, seed, rate)
+    def __init__(self, workload: ModelWorkload, seed: int, loss: LossModel) -> None:
+        super().__init__(workload, seed, loss)
         self.pause = workload.pause
 
     @staticmethod

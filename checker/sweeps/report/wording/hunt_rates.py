@@ -37,7 +37,9 @@ def rate_table(summary: HuntSummary, by_property: bool = True, subject: str = ""
     property that fails in the group, one for any untested runs, and one for the moves if the kinds
     of move vary. `subject` replaces "Failing runs" in the title.
     """
-    axes = varied(summary.hunts)
+    # If only a variant's parameter varies, the table has one column, for the first size.
+    size, value = next(iter(summary.hunts[0]["workload"].items()))
+    axes = varied(summary.hunts) or {size: [value]}
     across = max(axes, key=lambda name: len(axes[name]))
     others = [name for name in axes if name != across]
     shown = distinct_cells(summary)

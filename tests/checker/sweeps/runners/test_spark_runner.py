@@ -121,6 +121,13 @@ def test_a_variants_timers_fire_alike_on_spark(sweep_both_ways, tmp_path, option
     assert sweep_both_ways(f"--protocol=expiry.py --brokers=3 --seeds=8 {options}", exit_code)
 
 
+def test_the_study_has_the_same_rows_on_spark(sweep_both_ways, tmp_path):
+    shutil.copy(Path(__file__).parents[4] / "examples" / "variants" / "expiry.py", tmp_path)
+    design = "--protocol=mft-pubsub-r --protocol=expiry.py --set=cap=1,4 --brokers=3 --seeds=3"
+    _, small, large = sweep_both_ways(f"{design} --loss=PUB=10% --loss=burst=3", 0)["cells"]
+    assert small["given_up"] > large["given_up"]
+
+
 # The next two tests take over 5 s, but are not marked slow: CI must run these paths on real Spark.
 @pytest.mark.quick
 def test_hunt_sweep_and_its_report_are_the_same_on_spark(sweep_both_ways) -> None:

@@ -19,7 +19,7 @@ from roamcheck.spec.pubsub import BrokerNode, Client, Party, SubscriberNode
 from roamcheck.spec.readings import PRINTED
 from roamcheck.spec.repaired import frames
 from roamcheck.spec.repaired.state import ArrowBroker
-from roamcheck.spec.state import Line
+from roamcheck.spec.state import Line, with_received
 
 LAYERED = PRINTED.with_values({"acknowledged-links": "on"})
 
@@ -103,9 +103,9 @@ FAULTS = {
     ),
     "has no timer": (Party.timers, "self.line(z).unacknowledged", "self.line(z).due"),
     "returns few": (BrokerNode.link_down, ").unacknowledged", ").unacknowledged[:8]"),
-    "client keeps its line": (Client.hung_up, "replace(own, line=FRESH)", "own"),
+    "client keeps its line": (Client.hung_up, "replace(own, link_end=FRESH)", "own"),
     "broker keeps its line": (ArrowBroker.unlinked, "without_row(self.lines, z)", "self.lines"),
-    "remembers few events": (SubscriberNode.noted, "(*s.has, e)", "(*s.has, e)[-1024:]"),
+    "remembers few events": (with_received, "(*s.link_seen, e)", "(*s.link_seen, e)[-1024:]"),
 }
 
 

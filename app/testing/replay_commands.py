@@ -18,6 +18,7 @@ import pytest
 from roamcheck.checker.core.networks.loading import split_target
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.system import System
+from roamcheck.checker.support.text import as_typed
 from roamcheck.checker.support.windows import program_command
 
 from .engines import suite_defaults
@@ -55,7 +56,7 @@ def replay_command(item: pytest.Item, system: System, path: Path) -> str:
             options[index] = os.path.abspath(file) + options[index].removeprefix(file)
         elif isinstance(system, NetworkSystem) and system.project is not None:  # a module's name
             folders += system.project.roots
-    words = [*program("roamcheck"), "replay", str(path), *options, "--open"]
+    words = [*program("roamcheck"), "replay", str(path), *as_typed(options), "--open"]
     if not folders:
         return program_command(words)
     folders += filter(None, [os.environ.get("PYTHONPATH")])

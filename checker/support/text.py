@@ -101,18 +101,22 @@ def wrap_words(text: str, width: int, indent: str = "") -> list[str]:
     return [line.replace(GLUE, " ") for line in lines] or [""]
 
 
-def shell_command(*words: object) -> str:
-    """Return a command, or a part of one, that the shell splits into exactly these words.
-
-    A secret is written as a variable, which the shell expands. The values that travel in the name
-    of a variant's file are written as the user gives them, with `--set`.
-    """
+def as_typed(words: Iterable[object]) -> list[str]:
+    """Return a command's words with `--set` for the values that travel in a variant's file name."""
     parts: list[str] = []
     for word in map(str, words):
         found = parts[-1:] == ["--protocol"] and re.fullmatch(WITH_VALUES, word)
         parts.append(found[1] if found else word)
         parts += (w for pair in found[2].split(",") for w in ("--set", pair)) if found else ()
-    texts = map(masked, parts)
+    return parts
+
+
+def shell_command(*words: object) -> str:
+    """Return a command, or a part of one, that the shell splits into exactly these words.
+
+    A secret is written as a variable, which the shell expands.
+    """
+    texts = map(masked, as_typed(words))
     if os.name == "nt":
         from .windows import powershell_word
 

@@ -128,3 +128,12 @@ def test_a_comparison_counts_what_is_given_up_and_its_trace_replays():
     replay = shlex.split(re.search(r"roamcheck (replay .*)", done.stdout)[1])
     shown = roamcheck(*replay, "--to=steps")
     assert (shown.returncode, "gives up" in shown.stdout) == (0, True), shown.stdout
+
+
+@pytest.mark.parametrize(
+    "options", [[SCENARIO], ["--brokers=2", "--seeds=3"]], ids=["check", "hunt"]
+)
+def test_a_sweep_that_passes_says_that_events_may_be_given_up(options):
+    Path("mine.py").write_text(SOURCE.replace(", always=[is_empty]", ""))
+    done = roamcheck("sweep", *options, "--protocol=mine.py:expiring", "--out=out", *LOCAL)
+    assert "may be given up" in done.stdout.partition("PASSED")[2], done.stdout + done.stderr

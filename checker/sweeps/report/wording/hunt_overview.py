@@ -31,6 +31,7 @@ from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary
 from roamcheck.checker.sweeps.report.summaries.rates import seeds_by_property
 from roamcheck.checker.sweeps.schema import shown_warnings
 from roamcheck.checker.verdicts.unreached import MAX_SHOWN, Unreached
+from roamcheck.spec.own import EXCUSED, GIVING_UP
 from roamcheck.spec.properties import failure_label
 
 from .limits import assumptions
@@ -323,6 +324,8 @@ def completed_bounds(stored: Iterable[str], asked: Row, entry: Row, hunt: Row | 
     # If the model refused some graphs, show the sizes that ran, and not the requested sizes.
     if hunt is not None and refused_note() in hunt["notes"]:
         lines[0] = drawn_bounds([row["nodes"] for row in hunt["sizes"]], asked["max_steps"])
+    if entry.get("protocol") in asked.get("gives_up", ()):
+        lines.append(f"delivery: {GIVING_UP[EXCUSED]}")
     if "network" not in entry:  # a network's stored lines already have its assumptions
         lines.append(
             listing("assumes", *map(current_heading, assumptions(entry, asked["reading"])))

@@ -213,3 +213,17 @@ def test_a_real_run_with_draws_is_a_run_of_the_model(tmp_path):
     (tmp_path / "m.py").write_text(PAYMENT.replace("RETRY", "pass").replace("OPTIONS", ""))
     done = commands.roamcheck("run", "m.py", "--seeds=3", cwd=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("command", [["check"], ["hunt", "--seeds=60", "--workers=1"]])
+def test_a_handler_of_a_link_may_draw(tmp_path, command):
+    source = HEAD + (
+        "from roamcheck import LinkDown\n"
+        "class A(Base, Node):\n"
+        "    def link_down(self, peer): self.bad = 0.1 < random.random() < 0.2\n"
+        "def model():\n"
+        "    return Network({'a': A(), 'b': Node()}, moves=[LinkDown('a', 'b')], always=[fine])\n"
+    )
+    (tmp_path / "m.py").write_text(source)
+    done = commands.roamcheck(command[0], "m.py", *command[1:], cwd=tmp_path)
+    assert done.returncode == 1, done.stdout + done.stderr

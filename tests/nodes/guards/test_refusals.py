@@ -60,7 +60,9 @@ def test_misuse_is_refused(message, tmp_path):
 
 
 def test_constructor_is_guarded(tmp_path):
-    assert "node.__init__(): calls uuid" in refusal(Program("self.x = uuid.uuid4()"), tmp_path)
+    assert "node.__init__(): calls socket" in refusal(
+        Program("import socket; socket.socketpair()"), tmp_path
+    )
 
 
 def test_refusal_names_the_call_and_exits_with_2(tmp_path):

@@ -205,8 +205,8 @@ def test_the_smallest_graphs_show_a_starved_timer():
 
 
 def test_the_result_says_what_was_not_checked():
-    result = hunt(network_of(Counter, always=[all_counted]), nodes=32, examples=2, steps=10)
-    assert (result.thinned, result.unfinished_runs) == (("all_counted",), 2)
+    result = hunt(network_of(Counter, always=[all_counted]), nodes=32, examples=3, steps=10)
+    assert (result.thinned, result.unfinished_runs) == (("all_counted",), 3)
     assert "all_counted is not checked after every step" in " ".join(result.footer())
 
 

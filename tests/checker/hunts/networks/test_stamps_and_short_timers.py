@@ -41,7 +41,7 @@ def model(graph=dict(a=["b"], b=["a"]), early=True, harmless=(), extra={default}
     )
 """
 PLAIN = dict.fromkeys(["top", "default", "body", "attribute", "init", "use", "message"], "0")
-PLAIN |= {"read": "self.now = time.time()", "bad": "-1", "argument": "10**9"}
+PLAIN |= {"read": "if time.time(): self.now = 0", "bad": "-1", "argument": "10**9"}
 STAMPS = [
     (21, {"message": "time.time() + 20"}),
     (21, {"message": "json.dumps({'at': int(time.time())})"}),

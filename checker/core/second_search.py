@@ -24,15 +24,24 @@ from .networks.buildable import BuildableNetwork
 from .networks.system import NetworkSystem
 from .results.assembly import has_claim
 from .results.result import Result
-from .unstated import ASSUMPTIONS, ATOMIC_HANDLERS, LATE_ACCEPTS, TICK, TRANSPORT, Assumption
+from .unstated import (
+    ASSUMPTIONS,
+    ATOMIC_HANDLERS,
+    EARLY_TIMEOUTS,
+    LATE_ACCEPTS,
+    TICK,
+    TRANSPORT,
+    Assumption,
+)
 
 GROWTH = 20  # a second search stops at this many times the size of the first
 # But it may always take this many states, which cost a few seconds.
 LEAST_STATES = 100_000
 LEAST_PROGRAM_STATES = 1_000
 LEAST_DEPTH = 500
-# Calls of handlers cost far more than states. A finite search soon makes few new ones.
-CALL_GROWTH, LEAST_CALLS = 5, 75_000
+# Calls of handlers cost far more than states. Those after an early timeout have a lower limit: its
+# copies lengthen the channels, which multiplies the outcomes of each loss.
+TIMEOUT_GROWTH, LEAST_CALLS = 5, 75_000
 # A search that cannot end can only add a counterexample to the doubt. So it gets `GROWTH` times the
 # states of the first search only within this range, and beyond it twice those states.
 BRIEF_STATES = 3_000, 20_000
@@ -57,6 +66,11 @@ def size_limit(first_size: int, system: BuildableNetwork) -> int:
     """Return how many states or steps a second search may take, given those of the first."""
     least = LEAST_STATES if system.runtime.has_cheap_states else LEAST_PROGRAM_STATES
     return max(least, GROWTH * first_size)
+
+
+def call_limit(first_calls: int, trial: Trial) -> int:
+    growth = TIMEOUT_GROWTH if trial.assumption == EARLY_TIMEOUTS else GROWTH
+    return max(LEAST_CALLS, growth * first_calls)
 
 
 def limited(

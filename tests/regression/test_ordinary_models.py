@@ -254,7 +254,7 @@ def test_the_second_search_ends_at_its_limit_of_calls(monkeypatch):
 
     assert asking().exit_code == 0
     monkeypatch.setattr(second_search, "LEAST_CALLS", 0)
-    monkeypatch.setattr(second_search, "CALL_GROWTH", 0)
+    monkeypatch.setattr(second_search, "TIMEOUT_GROWTH", 0)
     assert "grew too large" in asking().warnings[0]
 
 

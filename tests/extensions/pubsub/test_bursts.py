@@ -34,10 +34,9 @@ def test_a_correct_twin_passes(name):
     assert not any(run.failures or run.exercise.notes for run in bursts(getattr(models, name), 35))
 
 
-def test_a_model_for_one_subscriber_gets_a_note():
-    runs = [*bursts(models.one_seat_ok, 30)]
-    assert not any(run.failures for run in runs)
-    assert any(run.exercise.notes for run in runs)
+def test_a_model_for_one_subscriber_must_say_so():
+    assert any(run.failures for run in bursts(models.one_seat_ok, 30))
+    assert not any(run.failures for run in bursts(models.one_seat_ok, 30, subscribers=1))
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,6 @@
 """`search` on live objects: it finds what `check` finds, and reports only what replays."""
 
-import random
+import socket
 
 import pytest
 from hypothesis.database import DirectoryBasedExampleDatabase
@@ -181,10 +181,10 @@ def test_a_stored_example_is_tried_first(stored_on_graph, tmp_path, monkeypatch)
     assert [found_in(seed) for seed in (1, 2, 3)] == [1, 1, 1]
 
 
-class Gambler(Receiver):
+class Connector(Receiver):
     def receive(self, sender, message):
         if message == [3]:
-            self.got.append(random.random())
+            socket.socketpair()
 
 
 class Leaker(Receiver):
@@ -194,7 +194,7 @@ class Leaker(Receiver):
 
 
 @pytest.mark.usefixtures("no_spot_checks")
-@pytest.mark.parametrize(("receiver", "reason"), [(Gambler, "random"), (Leaker, "SEEN")])
+@pytest.mark.parametrize(("receiver", "reason"), [(Connector, "socket"), (Leaker, "SEEN")])
 def test_an_impure_handler_is_refused(receiver, reason):
     with pytest.raises(ModelError, match=reason):
         search(network(receiver, always=[in_order]), strategy="random", examples=20)

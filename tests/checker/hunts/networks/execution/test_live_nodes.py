@@ -2,6 +2,7 @@
 
 import ipaddress
 import random
+import socket
 from collections import defaultdict
 from functools import cache
 from typing import NamedTuple
@@ -200,19 +201,19 @@ def address_of(number):
     return str(ipaddress.ip_address(number))
 
 
-class DrawsLate(Greeter):
+class ConnectsLate(Greeter):
     def receive(self, sender, count):
         self.items = [address_of(count)]
         if count == 77 and not self.is_fixed:
-            self.items.append(random.random() > 1)
+            self.items.append(socket.socketpair())
         if count < 80:
             self.send(sender, count + 1)
 
 
-def test_a_library_keeps_the_nodes_live_and_a_late_draw_is_still_refused():
-    assert hunted(model_of(DrawsLate, terminates=True)).guarded_because is None
-    with pytest.raises(ModelError, match=r"calls .*random"):
-        hunted(model_of(DrawsLate, is_fixed=False, terminates=True))
+def test_a_library_keeps_the_nodes_live_and_a_late_socket_is_still_refused():
+    assert hunted(model_of(ConnectsLate, terminates=True)).guarded_because is None
+    with pytest.raises(ModelError, match=r"calls .*socket"):
+        hunted(model_of(ConnectsLate, is_fixed=False, terminates=True))
 
 
 class ListsOnLoss(Greeter):
@@ -257,8 +258,8 @@ class Stubbed(Greeter):
 
     def receive(self, sender, message):
         assert random.random() == 0.5
-        if self.is_fixed == "draws":
-            self.items.append(random.getrandbits(8))
+        if self.is_fixed == "connects":
+            self.items.append(socket.socketpair())
         elif self.is_fixed == "reads":
             with open(__file__) as file:
                 self.items.append(file.read(1))
@@ -267,7 +268,7 @@ class Stubbed(Greeter):
 def test_a_stub_keeps_the_nodes_live_and_excuses_nothing_else():
     (run,) = runs_of(model_of(Stubbed, terminates=True), [1]).values()
     assert (run.guarded_because, run.failures) == (None, ())
-    for fault, call in ("draws", "getrandbits"), ("reads", "open"):
+    for fault, call in ("connects", "socket"), ("reads", "open"):
         with pytest.raises(ModelError, match=f"calls .*{call}"):
             runs_of(model_of(Stubbed, fault, terminates=True), [1])
 

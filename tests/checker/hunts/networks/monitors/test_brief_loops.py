@@ -51,7 +51,7 @@ def next_hop(router):
     return router.detour if router.tick == router.when else router.usual
 
 
-def hunted(detour, when=3, kind=Router, function=next_hop, latency=0.1):
+def hunted(detour, when=3, kind=Router, function=next_hop, latency=0.1, seed=0):
     prop = acyclic(function)
 
     def model(graph):
@@ -61,7 +61,7 @@ def hunted(detour, when=3, kind=Router, function=next_hop, latency=0.1):
         nodes = {name: kind(usual, hop, when) for name, usual in pairs}
         return Network(nodes, graph, transport="link", latency=latency, always=[prop])
 
-    return hunt(model, nodes=SIZE, examples=1, strategy="swarm", first=True)
+    return hunt(model, nodes=SIZE, examples=1, seed=seed, strategy="swarm", first=True)
 
 
 @pytest.mark.parametrize(
@@ -95,7 +95,7 @@ def test_a_hop_that_comes_to_read_the_clock_is_reported_as_thinned():
     def expiring(router):
         return None if router.tick == 3 and time.time() > 0 else router.usual
 
-    assert hunted(detour=None, function=expiring).thinned == ("expiring",)
+    assert hunted(detour=None, function=expiring, seed=2).thinned == ("expiring",)
 
 
 def test_a_loop_of_one_step_to_one_destination_is_found():

@@ -99,7 +99,7 @@ class TestCommands:
         trace = pattern if windows.IS_WINDOWS else next(folder.glob(pattern))
         run(0, "roamcheck", "replay", trace, "--protocol", "mine.py", "--open")
         assert any(folder.glob("roamcheck-traces/*.html"))
-        assert "no-routing-loop" in run(1, "pytest", "test_mine.py")
+        assert "no-routing-loop" in run(1, "pytest", "-p", "no:anyio", "test_mine.py")
 
     @pytest.mark.slow
     def test_a_sweep_is_reported(self, run, folder):

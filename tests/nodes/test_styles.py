@@ -12,11 +12,9 @@ from support.commands import roamcheck
 from support.tables import sample
 
 MODELS = sorted(Path(__file__).with_name("styles").glob("*/*.py"))
-# It builds a dict from a set. Nothing reads the order of that dict, but no guard can tell.
-WARNED = {"mixin_gossip"}
 
 
 @pytest.mark.parametrize("path", sample(MODELS, rows=5, seed=2), ids=lambda path: path.stem)
 def test_a_correct_model_passes(path):
     result = roamcheck("check", f"{path}:model")
-    assert result.returncode == (3 if path.stem in WARNED else 0), result.stdout + result.stderr
+    assert result.returncode == 0, result.stdout + result.stderr

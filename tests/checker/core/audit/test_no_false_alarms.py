@@ -17,7 +17,7 @@ MODELS = sorted(
     for pattern in ("examples/*.*", "examples/classes/*.py", "benchmarks/models/*.py")
     for path in ROOT.glob(pattern)
     # `ranked` is the source of the prover's mutants.
-    if not path.name.startswith(("test_", "__", "ranked")) and path.suffix != ".ipynb"
+    if not path.name.startswith(("test_", "__", "ranked")) and path.suffix not in (".ipynb", ".sh")
 )
 # To tell why a search has stopped takes long sample runs of these, which the audit does not need.
 SLOW_TO_DIAGNOSE = ("http2", "upload", "websocket_close")

@@ -32,7 +32,7 @@ from .mounting import mounted
 from .plugin import ProgramRuntime
 from .runtime.discarded import COPIES
 from .runtime.ending import warn_of_pending_tasks
-from .runtime.jobs import job_position, set_job_timers
+from .runtime.jobs import job_position, set_job_timers, watching_tasks
 from .runtime.lasting import lasting
 from .runtime.loop import Loop
 from .runtime.object_ids import stable_id
@@ -268,7 +268,7 @@ class Program(Node):
         had_jobs = bool(loop.jobs)
         loop.clock.begin_step(effects)
         # `crash_watch` handles a crash in the middle of the step.
-        with OwnProcess(self, effects), crash_watch(self, effects):
+        with OwnProcess(self, effects), crash_watch(self, effects), watching_tasks(loop):
             had_main = loop.main is not None or effects.event == "start"
             if loop.start_up and finds_port_closed(loop.kernel, segment):
                 # This input has interrupted the program's start, but its port is not open yet.

@@ -11,7 +11,9 @@ The first step that uses one of these features has the model rebuilt with the se
 which traces store. A trace without that setting is replayed with the old stand-ins.
 
 Up to release 0.15, no read was cut short, and no middle value of a draw was tried. Up to 0.16, a
-draw had no further values. Those choices have a setting each, which works in the same way.
+draw had no further values, a disconnect was always a reset, a library's read was whole, folders
+were sorted, loopback was open to all, and only overlapping jobs were watched for races. Each of
+those has a setting, which works in the same way.
 """
 
 from __future__ import annotations
@@ -23,7 +25,15 @@ from .precision import precision_of
 
 STAND_INS: SettingKey = "", "stand-ins"  # of all nodes
 SHORT_READS: SettingKey = "", "short reads"
-FEATURES = (STAND_INS, SHORT_READS, MIDDLE_VALUES, COMPARED_DRAWS)
+CLEAN_DISCONNECTS: SettingKey = "", "clean disconnects"
+LIBRARY_READS: SettingKey = "", "library reads"
+FOLDER_ORDERS: SettingKey = "", "folder orders"
+PRIVATE_LOOPBACK: SettingKey = "", "private loopback"
+TASK_RACES: SettingKey = "", "task races"
+FEATURES = (
+    *(STAND_INS, SHORT_READS, MIDDLE_VALUES, COMPARED_DRAWS, CLEAN_DISCONNECTS),
+    *(LIBRARY_READS, FOLDER_ORDERS, PRIVATE_LOOPBACK, TASK_RACES),
+)
 FAITHFUL = 1
 FORMER = 2
 

@@ -18,9 +18,9 @@ from __future__ import annotations
 
 import asyncio
 import errno
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future, InterpreterPoolExecutor, ThreadPoolExecutor
-from contextlib import nullcontext
+from contextlib import contextmanager, nullcontext
 from contextvars import Context, copy_context
 from functools import partial
 from importlib import import_module
@@ -34,9 +34,10 @@ from roamcheck.nodes.support.inspection import is_a
 from roamcheck.programs.timing import JOB
 
 from .addresses import Address
+from .fidelity import FAITHFUL, FORMER, TASK_RACES, is_faithful
 from .lasting import watched_by
 from .precision import precision_of
-from .races import AccessWatch, Footprint, Footprints, race_warning
+from .races import TASKS, AccessWatch, Footprint, Footprints, race_warning
 from .refusals import BLOCKING, INTERPRETER, JOB_WAITS, RUNNING, Refused, refuse, stop
 from .sockets.endpoint import Socket, may_happen
 from .sockets.kernel import Kernel
@@ -177,6 +178,7 @@ class Job(Future[Any]):
         If the job has slept, a timer delays the outcome. Pass `may_sleep=False` if the caller is
         blocking the loop, since no timer could then fire.
         """
+        note_tasks(self.loop)
         if not self.running():
             self.set_running_or_notify_cancel()
         if not self.is_lookup:
@@ -202,7 +204,11 @@ class Job(Future[Any]):
             handler_effects("job").refuse(self.refusal(reason))
         if run.watch is not None:
             footprint = run.watch.footprint(job_name(self.call))
-            handler_effects("job").unguarded(self.note_races, footprint, rivals)
+            earlier = vars(self).pop("overlapped", Job.overlapped).members
+            effects = handler_effects("job")
+            if written := effects.unguarded(note_races, self.loop, footprint, earlier, rivals):
+                self.own_writes = Footprints((written,))
+                is_faithful(TASK_RACES)  # from now on, tasks are watched too
         if run.slept and may_sleep:
             self.loop.call_later(run.slept, self.finish, settle, context=Context())
         else:
@@ -218,35 +224,16 @@ class Job(Future[Any]):
         return [job for job in others if job.has_worker()]
 
     def is_watched(self, rivals: list[Job]) -> bool:
-        """Return whether to record this job's reads and writes, which is slow.
-
-        A node's jobs are watched once two of them have overlapped. Then even a lone job is watched,
-        since a rival may be submitted while it sleeps.
-        """
+        """Return whether to record this job's reads and writes. Old traces watched fewer jobs."""
         if self.is_lookup:
             return False
         precision = self.loop.clock.precision
         setting: SettingKey = self.loop.clock.name, "watched jobs"
+        if precision.limit(TASK_RACES) != FORMER:
+            return True
         if rivals:
             precision.need(setting, 1)
-        return bool(precision.limit(setting)) or precision.limits is None
-
-    def note_races(self, footprint: Footprint, rivals: list[Job]) -> None:
-        """Compare this job's accesses with those of the jobs that it has overlapped so far.
-
-        The rivals that have yet to run get its writes, and make that comparison in their turn.
-        """
-        clock = self.loop.clock
-        sleeping = [each for job in rivals for each in job.own_writes.members]
-        for earlier in (*vars(self).pop("overlapped", Job.overlapped).members, *sleeping):
-            if warning := race_warning(clock.name, earlier, footprint):
-                clock.precision.warnings.setdefault(warning.label, warning)
-        written = footprint.written()
-        if written.uses:
-            self.own_writes = Footprints((written,))
-            for job in rivals:
-                if not job.is_held:  # a held job has run, or is waiting for this job
-                    job.overlapped = Footprints((*job.overlapped.members, written))
+        return bool(precision.limit(setting))
 
     def stand_ins(self) -> list[Socket]:
         return [each for each in (*self.answers, self.dial) if isinstance(each, Socket)]
@@ -345,6 +332,7 @@ class Job(Future[Any]):
         """Complete the future, and delete the job's history so that it does not tell states
         apart.
         """
+        note_tasks(self.loop)
         self.leave_queue()
         self.end_dial()
         for dial in self.stand_ins():  # the final run has not used these connections
@@ -471,6 +459,48 @@ class JobRun:
             asyncio._set_running_loop(None)
 
 
+def note_races(
+    loop: JobLoop, footprint: Footprint, earlier: tuple[Footprint, ...], rivals: list[Job]
+) -> Footprint | None:
+    """Compare accesses with the `earlier` ones that they overlap, and return any writes among them.
+
+    The rivals that have yet to run get those writes, and make that comparison in their turn.
+    """
+    clock = loop.clock
+    sleeping = [each for job in rivals for each in job.own_writes.members]
+    for other in (*earlier, *sleeping):
+        if warning := race_warning(clock.name, other, footprint):
+            clock.precision.warnings.setdefault(warning.label, warning)
+    written = footprint.written()
+    for job in rivals if written.uses else ():
+        if not job.is_held:  # a held job has run, or is waiting for this job
+            job.overlapped = Footprints((*job.overlapped.members, written))
+    return written if written.uses else None
+
+
+@contextmanager
+def watching_tasks(loop: JobLoop) -> Iterator[None]:
+    """Record what the tasks do during a step, if some job is known to write anything."""
+    if loop.clock.precision.limit(TASK_RACES) != FAITHFUL:
+        yield
+        return
+    RUNNING.task_watch = watch = AccessWatch()
+    try:
+        with watch.watching():
+            yield
+        note_tasks(loop)
+    finally:
+        RUNNING.task_watch = None
+
+
+def note_tasks(loop: JobLoop) -> None:
+    """Compare what the tasks have done with the jobs under way. Call this before those change."""
+    if (watch := RUNNING.task_watch) is not None and watch.uses:
+        footprint, watch.uses = watch.footprint(TASKS), {}
+        rivals = [job for job in loop.jobs if not job.is_lookup and job.has_worker()]
+        handler_effects("job").unguarded(note_races, loop, footprint, (), rivals)
+
+
 def program_state() -> object:
     """Return a comparable copy of the running program, with the number of its sends and notes."""
     effects: Any = CURRENT.value
@@ -560,6 +590,7 @@ def submit(node: JobOwner, executor: Any, function: Any, /, *arguments: Any, **o
     if executor._shutdown:
         raise RuntimeError("cannot schedule new futures after shutdown")
     loop = node._loop
+    note_tasks(loop)
     job = Job(loop, executor, partial(function, *arguments, **options))
     loop.jobs += (job,)
     return job

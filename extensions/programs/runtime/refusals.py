@@ -120,6 +120,7 @@ class RunningJob(Protocol):
 class Running(threading.local):
     effects: Effects | None = None  # the record of the step that this thread is running
     job: RunningJob | None = None
+    task_watch: Any = None  # like a job's `watch`, for the loop's tasks
 
 
 RUNNING = Running()

@@ -76,6 +76,7 @@ from .statements import (
     set_lock,
     statements_of,
 )
+from .updates import note_statement
 
 Base: Any = sqlite3.Connection
 BaseCursor: Any = sqlite3.Cursor
@@ -294,6 +295,7 @@ class Cursor(sqlite3.Cursor):
     def execute(self, sql: str, parameters: Any = (), /) -> Any:
         """Run one statement under the file's locks, after any BEGIN that Python would insert."""
         connection: Any = self.connection
+        note_statement(connection, sql, parameters)
         reset(self)
         prepared = Prepared(sql)
         if prepared.word == "PRAGMA":
@@ -570,6 +572,8 @@ def in_own_thread(base: type, name: str) -> Callable[..., Any]:
         require_thread(self if base is Base else self.connection)
         if name in EXECUTORS and arguments:
             watch_statement(arguments[0], lambda sql: [*BaseCursor(self.connection).execute(sql)])
+        if name == "execute" and len(arguments) in (1, 2):
+            note_statement(self.connection, *arguments)
         return getattr(base, name)(self, *arguments, **options)
 
     method.__name__ = name  # traces name a job after its function

@@ -83,7 +83,7 @@ class EarlyAnswer:
         # A path through a model with another layout of the state may not replay.
         paths = [each for each in self.check.recorder.found if each.model.layout is model.layout]
         system = self.check.builder.system
-        names = (prop.name for prop in model.properties)
+        names = (prop.name for prop in model.properties if prop.name != NO_EXCEPTION)
         required = {name for name in names if system.is_required(name) or name in system.selected}
         has_failed = has_raised or any(p.name in required and not p.is_witness for p in paths)
         return has_failed and required <= {each.name for each in paths}

@@ -44,6 +44,7 @@ from roamcheck.nodes.handlers import QUERIES
 from roamcheck.nodes.objects.freezing import Form, Frozen, digest
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.values.identity import canonical
+from roamcheck.programs.runtime.hangs import waiting_of
 from roamcheck.programs.runtime.precision import precision_of
 
 from .digests import DetailedSummarizer, ProgramSummarizer
@@ -375,6 +376,7 @@ class ProgramTable(table.LocalStateTable):
             if (error := program._unretrieved_error()) is not None:
                 # A task has failed. That is a violation if the network is quiescent in this state.
                 state.unretrieved = place_of(error)
+            state.waiting = waiting_of(program)
             note_state(definition, program)  # has the verdict mention unreferenced tasks and sets
         return state
 

@@ -13,12 +13,14 @@ from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.checker.verdicts.unreached import Unreached
 from roamcheck.checker.verdicts.verdict import (
     LIVENESS_KINDS,
+    NEVER_QUIESCENT,
     NO_FAIR_EXECUTION,
     NO_INITIAL_STATE,
     SAMPLED_CLOCKS,
     Counterexample,
     Exploration,
     Holds,
+    HoldsWithin,
     Mistimed,
     Reachable,
     Suspected,
@@ -29,6 +31,7 @@ from roamcheck.checker.verdicts.verdict import (
 )
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
+from roamcheck.nodes.learned import MAY_HANG
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .result import PropertyResult, Result
@@ -87,6 +90,11 @@ def make_result(
     unmatched = {p.name: p.vacuity_note for p in declared if not p.predicates and not p.premise}
     has_clocks = bool(system.learned.clock_readers)
     for name, verdict in (review.all_verdicts(verdicts) | dict(verdicts)).items():
+        # To wait is no failure, so the test for hangs is listed only if it has found one.
+        is_for_hangs = name == NO_EXCEPTION and not system.learned.has_unretrieved_exceptions
+        is_clear = isinstance(verdict, Holds | HoldsWithin) or verdict == NEVER_QUIESCENT
+        if is_for_hangs and is_clear and MAY_HANG in system.learned.runtime_settings:
+            continue
         if has_clocks and (
             isinstance(verdict, Holds | Unreachable) or verdict == NO_FAIR_EXECUTION
         ):

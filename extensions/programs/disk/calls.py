@@ -28,8 +28,11 @@ from collections.abc import Callable, Iterable
 from stat import S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IMODE, S_ISDIR, S_ISLNK, S_ISREG
 from typing import Any
 
+from roamcheck.nodes.class_node import CURRENT
 from roamcheck.nodes.guards.outside import is_real
+from roamcheck.nodes.handlers import MAY_BRANCH
 from roamcheck.nodes.support.redirection import unredirected
+from roamcheck.programs.runtime.fidelity import FOLDER_ORDERS, is_faithful
 from roamcheck.programs.runtime.lasting import lasting
 from roamcheck.programs.runtime.races import Kind, note_file, note_file_lock
 from roamcheck.programs.runtime.refusals import refuse
@@ -60,7 +63,7 @@ ACCESS_MODE = os.O_WRONLY | os.O_RDWR
 UNNAMED = getattr(os, "O_TMPFILE", -1)
 CHANGING_FOLDERS = ("/proc/", "/sys/")
 ONE_FILE_SYSTEM = "all files of {} are on one file system (no rename or link fails with EXDEV)"
-SORTED = "a folder of {} lists its names in sorted order"
+SORTED = "a folder of {} lists its names in sorted order, or in the reverse"
 HELD = "it would wait for a lock that this program holds; add fcntl.LOCK_NB, and retry"
 CALLS: list[tuple[Any, Any]] = []  # each real function, with its replacement
 
@@ -134,12 +137,18 @@ def access(path: Any, mode: int, *, effective_ids: bool = False, **options: Any)
 
 @replaces("listdir")
 def listdir(path: Any = None) -> list[Any]:
-    """Return a folder's names, sorted. The verdict lists that order as an assumption."""
+    """Return a folder's names. One life of a program gets them sorted, or always reversed."""
     disk = own_disk()
     path = "." if path is None else path
     names = disk.folder(path).names()
     if len(names) > 1:
         disk.clock.precision.assume(disk.clock.name, SORTED)
+        effects: Any = CURRENT.value
+        loop = effects.node._loop
+        may_choose = loop.reverses_folders is None and effects.event in MAY_BRANCH
+        if may_choose and is_faithful(FOLDER_ORDERS):
+            loop.reverses_folders = effects.departs("sorted folders", "folders in reverse order")
+        names = names[::-1] if loop.reverses_folders else names
     return [like(path, name) for name in names]
 
 

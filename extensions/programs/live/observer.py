@@ -19,12 +19,15 @@ from roamcheck.checker.core.live.observer import Group, Instance, Observer
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.classes.calls import place_of
 from roamcheck.model.interface import Property
-from roamcheck.nodes.snapshot import is_snapshot
+from roamcheck.nodes.snapshot import Waiting, is_snapshot
 from roamcheck.programs.entropy.serving import with_observed_clocks
 from roamcheck.programs.globals.properties import PropertyGlobals
+from roamcheck.programs.runtime.hangs import waiting_of
 
 from .executor import SamplingExecutor
+from .network import is_program
 
+UNRETRIEVED = "and nothing has retrieved the exception"
 STATES_PER_FULL_EVALUATION = 32  # the others are screened
 
 
@@ -120,21 +123,33 @@ class ProgramObserver(Observer):
         suspects: list[str] = with_observed_clocks(seen.run, call)
         return [each.name for each in plain] if seen.refusal else suspects
 
-    def dead_tasks(self, state: Any) -> Iterator[str]:
-        """Yield a text for each running program in which a task's exception was never retrieved."""
+    def programs(self, state: Any) -> Iterator[tuple[str, bool, Any]]:
+        """Yield each program's name, whether it is up, and its object."""
         for name in self.executor.names:
             own = state[self.executor.layout.slot[name]]
-            if own.up and is_snapshot(own.node):
-                error = own.node.restore()._unretrieved_error()
-                if error is not None:
-                    yield f"a task of {name} raised {place_of(error)}"
+            if is_snapshot(own.node) and is_program(own.node):
+                yield name, own.up, own.node.restore() if own.up else None
+
+    def dead_tasks(self, state: Any) -> Iterator[str]:
+        """Yield a text for each task whose exception was never retrieved, and for each deadlock."""
+        for name, is_up, program in self.programs(state):
+            if is_up and (error := program._unretrieved_error()) is not None:
+                yield f"a task of {name} raised {place_of(error)}, {UNRETRIEVED}"
+            if is_up and (deadlock := waiting_of(program).deadlock):
+                yield deadlock
+
+    def has_hang(self, state: Any) -> bool:
+        nodes = (
+            (up, waiting_of(each) if up else Waiting()) for _, up, each in self.programs(state)
+        )
+        return Waiting.first_hang(nodes) is not None
 
     @override
     def suspects_at_rest(self, state: Any) -> list[str]:
         """Return the properties that fail if the run ends in this state.
 
         The base class evaluates `when_quiescent`. This adds `no_exception` if a task's error was
-        never retrieved. Earlier, another task might still have awaited that task.
+        never retrieved, or a program hangs. Earlier, another task might still have awaited it.
         """
-        has_error = any(self.dead_tasks(state))
+        has_error = any(self.dead_tasks(state)) or self.has_hang(state)
         return super().suspects_at_rest(state) + [NO_EXCEPTION] * (has_error and self.seeks_errors)

@@ -86,6 +86,8 @@ class Precision(Caveats):
         # The warnings of exceptions that were only logged, by class and line; see `logged.py`.
         self.logged: dict[tuple[str, str], CodedWarning] = {}
         self.unsplit: set[str] = set()  # the nodes with `tcp_segment = ALL`
+        # The pairs of a node, and another to which its `hosts` maps a loopback name.
+        self.on_loopback: set[tuple[str, str]] = set()
         self.endless: set[str] = set()  # the nodes whose states include an ever-growing time
         self.assumed: dict[str, set[str]] = {}  # the nodes that have relied on each assumption
         # The answer to each first attempt to connect: accepted or refused. If no execution has a

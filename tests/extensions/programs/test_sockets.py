@@ -128,7 +128,7 @@ def test_a_disconnect_breaks_one_socket_of_a_pool():
         node.pool = [await asyncio.open_connection("server", 80) for _ in range(2)]
         return [await ask(streams) for streams in node.pool]
 
-    expected = [[b"x", b"x"], ["reset", b"x"], [b"x", "reset"]]
+    expected = [[b"x", b"x"], ["reset", b"x"], [b"x", "reset"], [b"", b"x"], [b"x", b""]]
     assert_outcomes(expected, result, pool, echo, disconnects=1)
 
 

@@ -36,6 +36,7 @@ from roamcheck.programs.live.calm import (
     CalmPhase,
 )
 from roamcheck.programs.live.model import LiveModel
+from roamcheck.programs.live.observer import UNRETRIEVED
 from roamcheck.programs.live.replays import LiveRun
 
 from .chosen_outcomes import ChosenOutcomes
@@ -308,8 +309,8 @@ class Confirmer:
         except Diverges as diverges:
             return self.reject(failure.name, live, str(diverges))
         self.ledger.suspicions[failure.name] = Suspected(
-            f"{text}, and nothing has retrieved the exception; the programs are never quiescent, so"
-            " something still might",
+            f"{text}; the programs are never quiescent, so something still might"
+            + " end that" * (not text.endswith(UNRETRIEVED)),
             initial=run.initial,
             steps=tuple(run.steps),
             calm_start=len(run.steps),

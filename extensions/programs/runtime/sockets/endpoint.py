@@ -24,6 +24,7 @@ from itertools import count
 from math import inf
 from typing import Any, NoReturn, Protocol, Self, override
 
+from roamcheck.nodes.analysis.origins import Origin
 from roamcheck.nodes.class_node import handler_effects
 from roamcheck.programs.runtime.addresses import (
     WILDCARD,
@@ -35,11 +36,12 @@ from roamcheck.programs.runtime.addresses import (
     is_own_machine,
     with_port,
 )
+from roamcheck.programs.runtime.fidelity import CLEAN_DISCONNECTS, is_faithful
 from roamcheck.programs.runtime.refusals import JOB_WAITS, PIPE, RUNNING, refuse
 from roamcheck.programs.segments import CLOSE_NOTIFY, DATA, MAX_JOINED, Burst, Kind, Segment
 
 from .options import Options, failure
-from .short_reads import chosen_length, is_users_recv
+from .short_reads import chosen_length, chunk_reader
 from .sizes import REAL_SIZES, Sizes, bulk_read, bulk_write, early_cuts
 
 FIRST_FD = 1_000_000  # no process has a real descriptor with such a number
@@ -415,8 +417,8 @@ class Socket(Options):
             if self.state != "broken" and not self.has_stopped_reading:
                 self._wait("recv", flags=flags)
         if not is_peeking:
-            if self.is_read_by_user or is_users_recv():
-                size = chosen_length(min(size, len(data)), self.peer)
+            if reader := Origin.USER if self.is_read_by_user else chunk_reader():
+                size = chosen_length(min(size, len(data)), self.peer, reader is Origin.USER)
             self.inbox[:1] = [data[size:]] if size < len(data) else []
             if self.partner:  # a peer on another node is told at the end of the step
                 self.advertise_window()
@@ -672,9 +674,10 @@ class Socket(Options):
     def arrive(self, segment: Segment) -> None:
         """Update this socket for a segment that has arrived on its connection."""
         kind = segment.kind
-        # The peer has crashed. Its operating system closes the socket, which shows here as either a
-        # reset or an end of file.
-        if kind == "crash":
+        # A crashed peer's operating system closes the socket, and so does a proxy that has lost the
+        # peer. That shows here as either a reset or an end of file.
+        is_cut = kind == "disconnect" and self.awaits != "probe answer"  # that answer is a reset
+        if kind == "crash" or (is_cut and is_faithful(CLEAN_DISCONNECTS)):
             kind = "reset" if may_happen("reset", END_OF_FILE) else "close"
         if kind == "silence" and self.sends_probes():  # unanswered probes reveal a partition
             kind = "timeout"

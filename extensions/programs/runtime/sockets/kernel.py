@@ -35,10 +35,12 @@ from roamcheck.programs.runtime.addresses import (
     ip_version,
     is_dual_stack,
     is_multicast,
+    is_own_machine,
     spelling_of,
     with_port,
 )
 from roamcheck.programs.runtime.discarded import COPIES
+from roamcheck.programs.runtime.fidelity import PRIVATE_LOOPBACK, is_faithful
 from roamcheck.programs.runtime.lasting import UNWATCHED, lasting
 from roamcheck.programs.runtime.precision import Surroundings, precision_of
 from roamcheck.programs.runtime.refusals import refuse
@@ -86,7 +88,7 @@ class Kernel(selectors._BaseSelectorImpl):
     # These are defaults. An instance stores an attribute only if its value differs.
     sizes = REAL_SIZES
     has_split = False  # whether a write has been split in two; a program gets only one split
-    has_short_read = False  # see `short_reads.py`
+    has_short_read = has_own_tls = False  # see `short_reads.py`
     # The recently closed ports, as (socket type, port). `free_port` skips each of them once.
     closed_ports: tuple[tuple[int, int], ...] = ()
     probed: tuple[str, ...] = ()  # the nodes for which a "probe" is on its way
@@ -115,6 +117,8 @@ class Kernel(selectors._BaseSelectorImpl):
         for host, node in hosts.items():
             if node not in programs:
                 effects.refuse(f"hosts[{host!r}] is {node!r}; name one of {', '.join(programs)}")
+            if is_own_machine(host):
+                precision_of(effects).on_loopback.add((self.name, node))
         self.resolver = Resolver(self.name, programs, hosts)
 
     def is_former(self) -> bool:
@@ -248,14 +252,23 @@ class Kernel(selectors._BaseSelectorImpl):
         if is_assigned and not self.bound(sock.type, sock.port) and not self.is_former():
             self.closed_ports = tuple(sorted({*self.closed_ports, (int(sock.type), sock.port)}))
 
-    def receivers(self, kind: int, segment: Segment) -> list[Socket]:
-        """Return the sockets on a segment's target port that speak its IP version, at any
-        address.
-        """
-        return [s for s in self.bound(kind, segment.target) if s.speaks(segment.ip_version)]
+    def receivers(self, kind: int, segment: Segment, peer: str) -> list[Socket]:
+        """Return the sockets on a segment's target port that speak its IP version and hear peer."""
+        bound = (s for s in self.bound(kind, segment.target) if s.speaks(segment.ip_version))
+        return [sock for sock in bound if self.hears(sock, peer)]
 
-    def listener(self, dial: Segment) -> Socket | None:
-        found = self.receivers(socket.SOCK_STREAM, dial)
+    def hears(self, sock: Socket, peer: str) -> bool:
+        """Return False if a socket is on loopback, and `hosts` puts `peer` on no such address."""
+        if peer == self.name or not sock.host or not is_own_machine(sock.host):
+            return True
+        neighbours = precision_of(handler_effects("socket")).on_loopback
+        if {(peer, self.name), (self.name, peer)} & neighbours or not is_faithful(PRIVATE_LOOPBACK):
+            return True
+        self.assume(f"{peer} cannot reach port {sock.port} of {{}}, which is bound to {sock.host}")
+        return False
+
+    def listener(self, dial: Segment, peer: str) -> Socket | None:
+        found = self.receivers(socket.SOCK_STREAM, dial, peer)
         return next((each for each in found if each.state == "listening"), None)
 
     def expects(self, datagram: Segment) -> bool:
@@ -274,7 +287,7 @@ class Kernel(selectors._BaseSelectorImpl):
                 refuse("socket.connect", 'a stream to another node needs Network(transport="tcp")')
             self.dials[sock.port] = sock  # the answer finds it by its port
             self.outbox.append(Post(node, request))
-        elif listener := self.listener(request):
+        elif listener := self.listener(request, node):
             sock.state = "connected"
             sock.partner = self._admit(listener, sock.getsockname()[0], sock.port)
             sock.partner.partner = sock
@@ -435,7 +448,7 @@ class Kernel(selectors._BaseSelectorImpl):
 
     def _receive_dial(self, connection: Connection, segment: Segment) -> None:
         """Play the server in a handshake: answer "connect", or make a socket on "confirm"."""
-        listener = self.listener(segment)
+        listener = self.listener(segment, connection[0])
         is_first = segment.kind == "connect"
         # If the listener has closed after "accept", the client is connected and needs a reset.
         if listener is None:
@@ -526,7 +539,7 @@ class Kernel(selectors._BaseSelectorImpl):
                 return False
             return (self.resolver.node_at(sock.peer[0]), sock.peer[1]) == (peer, segment.source)
 
-        sockets = [*filter(takes, self.receivers(socket.SOCK_DGRAM, segment))]
+        sockets = [*filter(takes, self.receivers(socket.SOCK_DGRAM, segment, peer))]
         if isinstance(segment, GroupDatagram):
             sockets = [each for each in sockets if wants_group(each, segment.group)]
         elif sockets := [each for each in sockets if not self.resolver.is_group(each.host)]:

@@ -28,14 +28,15 @@ from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.class_node import CURRENT, handler_effects
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
-from roamcheck.programs.runtime.fidelity import is_faithful
-from roamcheck.programs.runtime.frames import function_name, place_in, running_frames
+from roamcheck.programs.runtime.fidelity import LIBRARY_READS, is_faithful
+from roamcheck.programs.runtime.frames import function_name, module_of, place_in, running_frames
 from roamcheck.programs.runtime.precision import precision_of
 from roamcheck.programs.runtime.readers import Reader
 from roamcheck.programs.runtime.refusals import refuse, stop
 from roamcheck.programs.segments import CLOSE_NOTIFY
 
 from .endpoint import Socket
+from .short_reads import outside_caller
 
 PLAIN_TLS = (
     "TLS in {} is plain bytes: handshakes succeed at once with any peer, without certificates or"
@@ -238,6 +239,10 @@ def begin_session(
     if real.server_side and context.sni_callback is not None:
         stop("has an sni_callback, which never runs as TLS passes as plain bytes; set it to None")
     assume_plain()
+    # A library with its own TLS, such as anyio, gets each record whole, so its reads must be too.
+    opener = outside_caller().f_back
+    if opener and module_of(opener) != "asyncio.sslproto" and is_faithful(LIBRARY_READS):
+        handler_effects("TLS").node._loop.kernel.has_own_tls = True  # type: ignore[attr-defined]
     return PlainSession(context, incoming, outgoing, real.server_side, real.server_hostname)
 
 

@@ -90,7 +90,11 @@ def bars(axes):
 def test_each_point_has_an_interval_clear_of_the_frame_and_of_the_others(grid):
     assert any(cell["overall"]["ratio"] == 1 for cell in grid[0].cells)
     cells = [cell for cell in grid[0].cells if cell["workload"] == grid[0].cells[0]["workload"]]
-    points = [p for cell in cells for p in grid_figures.delivery_points(cell["label"], cell, [])]
+    points = [
+        point
+        for cell in cells
+        for point in grid_figures.delivery_points(cell["label"], cell, [], has_queues=False)
+    ]
     for axes in curves.plot_points(points).axes:
         left, right = axes.get_xlim()
         margin = (right - left) / 100

@@ -47,7 +47,8 @@ SMALLEST = {  # by kind: its verb, its targets and the options that choose it
     "DeviationSweep": ("sweep", [PROGRAMS], {"deviations": 0}),
     "Compare": ("compare", ["modular"], {"seeds": 10, "scenarios": "none", "seconds": 0.1}),
 }
-UNREAD = {  # what only chooses the kind, and what its `conflicts` rule out here
+UNREAD = {  # what only chooses the kind or its targets, and what its `conflicts` rule out here
+    "Compare": {"params"},
     "Enumeration": {"enumerate"},
     "Reach": {"first"},
     "DeliverySweep": {"losses"},

@@ -133,10 +133,13 @@ def test_seed_shows_in_a_used_generator(draws):
 
 
 @pytest.mark.parametrize("seed", [None, 1])
-def test_generator_needs_a_seed(seed):
-    generator = random.Random(seed)
-    result = run(Runner(generator), lambda node: node.given.choice("ab"))
-    assert ["without a seed" in text for text in result.warnings] == [True] * (seed is None)
+def test_each_draw_of_a_generator_without_a_seed_is_explored(seed):
+    def draw(node):
+        node.result = node.given.choice("ab")
+
+    result, seeded = (run(Runner(random.Random(each)), draw) for each in (seed, 1))
+    assert not result.warnings
+    assert result.stats.states - seeded.stats.states == (seed is None)
 
 
 # ---- arguments -----------------------------------------------------------------------------------

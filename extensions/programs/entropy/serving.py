@@ -31,7 +31,7 @@ from typing import Any, override
 from weakref import WeakSet, ref
 
 from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, origin_of
-from roamcheck.nodes.entropy.draws import RUNNING, Draws, current_draws, outside_caller
+from roamcheck.nodes.entropy.draws import RUNNING, SOURCES, Draws, current_draws, outside_caller
 from roamcheck.nodes.entropy.generators import NATIVE, NATIVE_METHODS, generator_changes
 from roamcheck.nodes.entropy.identifiers import random_bytes, uuid_changes
 from roamcheck.nodes.guards.reachability import GLOBAL_RANDOM
@@ -63,17 +63,17 @@ SERVED = frozenset(
     | {f"{kind}.{name}" for kind in ("date", "datetime") for _, name, _, _ in DATE_METHODS}
 )
 STUBS_IN_USE: set[str] = set()  # avoids recursion if a stub calls the function it replaces
+SOURCES.append(f"{__spec__.parent}.")
 
 
 class ProgramDraws(Draws):
     """The draws of one step of a program, whose loop keeps their state."""
 
-    choosing_events = MAY_BRANCH
-    count_name, generator_name = "draws", "generator"
-    has_copied_generators = False
-
     def __init__(self, effects: Any) -> None:
         super().__init__(effects)
+        self.choosing_events = MAY_BRANCH
+        self.count_name, self.generator_name = "draws", "generator"
+        self.has_copied_generators = False
         self.harmless = effects.definition.guards.declared
         self.kept = vars(effects.node._loop)
         self.clock = effects.node._loop.clock

@@ -13,7 +13,7 @@ WORKLOAD = Workload(brokers=ONE, subscribers=ONE, moves=range(1), events=range(3
 
 def run_at(rate):
     hunt = make_hunt(brokers=ONE, properties=[CONVERGED], assumptions={"radio": "silent"}, losses=0)
-    return LossyRun(Hunter(hunt, scenario=universe_of(WORKLOAD)), WORKLOAD, seed=0, rate=rate)
+    return LossyRun(Hunter(hunt, scenario=universe_of(WORKLOAD)), WORKLOAD, seed=0, loss=rate)
 
 
 def test_an_event_takes_three_steps_through_one_broker():
@@ -31,7 +31,7 @@ def test_the_wait_allows_for_the_tries_of_a_message_and_its_answer(rate, tries):
 def test_only_merge_lets_a_subtree_rejoin_by_another_broker_than_its_root(kinds):
     workload = Workload(range(6, 7), ONE, moves=range(30, 31), events=ONE, kinds=kinds)
     hunt = make_hunt(brokers=workload.brokers, properties=[CONVERGED], protocol="mft-pubsub-r")
-    run = LossyRun(Hunter(hunt, scenario=universe_of(workload)), workload, seed=0, rate=0)
+    run = LossyRun(Hunter(hunt, scenario=universe_of(workload)), workload, seed=0, loss=0)
     subjects = {"link-down": [], "merge": []}
     for step in run.script():
         assert run.take(step)

@@ -81,7 +81,8 @@ def test_the_result_says_how_the_base_fails_broken_scenarios(of_base, sentence):
 def test_only_a_scenario_that_may_hide_a_break_is_searched_further():
     assert checked(row(), row(complete=False)).needs_more_states()
     assert checked(row(complete=False), row("delivered")).needs_more_states()
-    assert not checked(row(complete=False), row(complete=False)).needs_more_states()
+    assert checked(row(complete=False), row(complete=False)).needs_more_states()
+    assert not checked(row(), row()).needs_more_states()
 
 
 def test_the_side_with_fewer_rests_fails_first():

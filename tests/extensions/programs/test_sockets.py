@@ -533,7 +533,7 @@ def test_a_write_into_a_partition_arrives_after_it_heals_or_fails():
         return await ask(node.streams)
 
     # Without an answer only if the request was acknowledged, and the server has given up.
-    expected = [b"x", "TimeoutError", "reset", None]
+    expected = [b"x", b"", "TimeoutError", "reset", None]
     assert_outcomes(expected, result, ask_later, tolerant_echo, partitions=1)
 
 

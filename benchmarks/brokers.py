@@ -1,9 +1,9 @@
 """Measure the real broker: its throughput, and its memory and restart with a long queue.
 
-    python benchmarks/brokers.py [--other PYTHON] [--mosquitto]
+    python benchmarks/brokers.py [--other PYTHON] [--name NAME] [--mosquitto]
 
 `--other` is the interpreter of another release, which is measured in turn with this one.
-`--mosquitto` needs that server and paho-mqtt.
+`--name` names the subscriber. `--mosquitto` needs that server and paho-mqtt.
 """
 
 import argparse
@@ -62,8 +62,8 @@ async def publish(peers: Path, count: int) -> None:
             await writer.publish({"n": number}, PAYLOAD)
 
 
-async def events_per_second(peers: Path) -> float:
-    async with Client(peers, "b1") as reader:
+async def events_per_second(peers: Path, name: str | None) -> float:
+    async with Client(peers, "b1", name=name) as reader:
         await reader.subscribe({})
         began = time.perf_counter()
         publishing = asyncio.create_task(publish(peers, EVENTS))
@@ -73,9 +73,9 @@ async def events_per_second(peers: Path) -> float:
         return EVENTS / (time.perf_counter() - began)
 
 
-def throughput() -> float:
+def throughput(name: str | None = None) -> float:
     with one_broker() as (peers, command, port), running(command, port):
-        return asyncio.run(events_per_second(peers))
+        return asyncio.run(events_per_second(peers, name))
 
 
 def throughput_of_mosquitto() -> float:
@@ -134,15 +134,21 @@ def restart(queued: int) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("--other")
+    parser.add_argument("--name")
     parser.add_argument("--mosquitto", action="store_true")
     parser.add_argument("--once", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.once:
-        print(throughput())
+        print(throughput(options.name))
         return
-    measures = {"this release": throughput}
+    measures = {"this release": lambda: throughput(options.name)}
     if options.other:
-        command = [options.other, __file__, "--once"]
+        command = [
+            options.other,
+            __file__,
+            "--once",
+            *(["--name", options.name] if options.name else []),
+        ]
         measures["other release"] = lambda: float(subprocess.check_output(command))
     if options.mosquitto:
         measures["mosquitto"] = throughput_of_mosquitto

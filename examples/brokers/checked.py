@@ -32,6 +32,7 @@ class Process(Program):
         "roamcheck.server.broker.link.monotonic": lambda node: 0,  # only measures a time slice
         "roamcheck.server.broker.client.read_peers": lambda node, path: peers(node.brokers),
         "roamcheck.server.broker.client.read_secret": lambda node, path: None,
+        "roamcheck.server.broker.data_file.DataFile.tidy": lambda node, file: None,  # only space
         "secrets.token_hex": lambda node, size: node.name,
         "time.time_ns": lambda node: 1000,  # seeds the sequence numbers
     }
@@ -49,8 +50,9 @@ class HastyService(BrokerService):
             link.wire.flush()
         super().on_progress()
 
-    def may_send(self):
-        return self.store.has_filters(self.router.state) or self.commit()
+    def before_send(self):
+        if not self.store.has_filters(self.router.state):
+            self.commit()
 
 
 class Broker(Process):

@@ -21,7 +21,7 @@ EVALUATION: Final = "roamcheck-evaluation/1"
 DATABASE: Final = "roamcheck-database/1"
 CHECKPOINT: Final = "roamcheck-checkpoint 1"
 FRONTIER: Final = "roamcheck-frontier 2"
-BROKER_DATA: Final = "roamcheck-broker-data/1"
+BROKER_DATA: Final = "roamcheck-broker-data/2"
 MARKERS: Final = (
     SCENARIO,
     TRACE,

@@ -73,6 +73,7 @@ FILES = {
     "broker/1": "listed-filters/connection.txt",  # only in the greeting that offers version 2
     "broker/2": "listed-filters/connection.txt",
     "broker-data/1": "stored-queues/b1.sqlite",
+    "broker-data/2": "marked-commits/b1.sqlite",
 }
 
 
@@ -227,8 +228,9 @@ def test_evaluation_keeps_its_marker_and_columns(tmp_path):
     assert set(new) >= set(old)
 
 
-def test_broker_starts_with_the_filters_and_queues_that_it_has_stored(tmp_path):
-    (tmp_path / "b1.sqlite").write_bytes(sample("broker-data/1").read_bytes())
+@pytest.mark.parametrize("version", ["broker-data/1", "broker-data/2"])
+def test_broker_starts_with_the_filters_and_queues_that_it_has_stored(version, tmp_path):
+    (tmp_path / "b1.sqlite").write_bytes(sample(version).read_bytes())
     broker = BrokerService("b1", parse_tree({"b1": "127.0.0.1:7001"}), None, print, tmp_path)
     broker.store.db.close()
     assert broker.router.state.filters("phone") == ('{"topic":"heat"}',)

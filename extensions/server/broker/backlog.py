@@ -33,6 +33,10 @@ class Backlog:
         self.events.append(event)
         self.size += len(event)
 
+    def prepend(self, event: EventId) -> None:
+        self.events.appendleft(event)
+        self.size += len(event)
+
     def pop(self) -> EventId:
         self.size -= len(self.events[0])
         return self.events.popleft()
@@ -50,7 +54,5 @@ class Backlog:
         while self.events and (self.is_overfull or len(dropped) < at_least):
             dropped.append(self.pop())
         if dropped:
-            report = content.loss_report(sum(map(content.events_in, dropped)))
-            self.events.appendleft(report)
-            self.size += len(report)
+            self.prepend(content.loss_report(sum(map(content.events_in, dropped))))
         return dropped

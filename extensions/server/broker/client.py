@@ -10,8 +10,9 @@ from __future__ import annotations
 import asyncio
 import logging
 import secrets
+import sys
 from collections.abc import AsyncIterator, Callable, Mapping
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from itertools import count
 from os import PathLike
 from pathlib import Path
@@ -34,7 +35,7 @@ from .session import ClientSession
 
 LOGGER = logging.getLogger(__name__)
 PROBE_SECONDS = 0.02
-GRACE_SECONDS = 1.0  # after an exception, how long closing waits for a reconnection
+GRACE_SECONDS = 1.0  # how long closing waits for a reconnection that it can do without
 
 
 class BrokerError(RoamcheckError, ConnectionError):
@@ -45,11 +46,11 @@ class EventsLost(RoamcheckError):
     """Events for this client were lost. The client remains usable.
 
     `count` is the number that a full queue has dropped. It is 0 if the number is unknown, because
-    a broker's data was deleted or the client has expired.
+    a broker has lost data or the client has expired.
     """
 
     def __init__(self, count: int) -> None:
-        unknown = "events may be lost: a broker's data was deleted, or this client had expired"
+        unknown = "events may be lost: a broker has lost data, or this client had expired"
         super().__init__(f"queue overflow: {count:,} events were dropped" if count else unknown)
         self.count = count
 
@@ -140,8 +141,13 @@ class Client:
         await self._synchronize()
 
     async def receive(self) -> Event:
-        """Wait for the next event; safe to cancel. Raises EventsLost in place of lost ones."""
+        """Wait for the next event; safe to cancel. Raises EventsLost in place of lost ones.
+
+        For a client with a `name`, this call finishes the event that the same task took before.
+        """
         session = self._session
+        if session.hands:
+            session.empty_hands()
         # An application that blocks between two events would never let the heartbeat run.
         while session.link and session.link.is_heartbeat_overdue:
             await asyncio.sleep(0)
@@ -200,17 +206,18 @@ class Client:
     async def close(self) -> None:
         """Wait until a broker has all published events, and then disconnect.
 
-        A client with a `name` hands its unread events back to the broker. A client without one
-        removes its filters. After a BrokerError, the unread events can still be read, and `close`
-        can be called again.
+        A client with a `name` leaves its unread events to the broker, and also the one in hand if
+        an exception is being handled. A client without a name removes its filters. After a
+        BrokerError, the unread events can still be read, and `close` can be called again.
         """
+        self._session.empty_hands(is_closing=True, is_error=sys.exception() is not None)
         async with self._closing:
             try:
                 # Offline, published events can only be handed over by reconnecting.
                 if self._dialler is None and self._session.has_unconfirmed_events():
                     await self.resume()
                 await self.flush()
-                await (self._requeue() if self._is_durable else self._unsubscribe_all())
+                await (self._hand_over() if self._is_durable else self._unsubscribe_all())
             finally:
                 self._is_closed = True
                 self.disconnect()
@@ -225,6 +232,7 @@ class Client:
 
     async def __aexit__(self, error_type: type | None, *_: object) -> None:
         """Close the client. After an exception, give up quickly if no broker is connected."""
+        self._session.empty_hands(is_closing=True, is_error=error_type is not None)
         if error_type is None:
             await self.close()
             return
@@ -241,13 +249,14 @@ class Client:
             await asyncio.gather(closing, return_exceptions=True)
             if session.has_unconfirmed_events():
                 LOGGER.warning("%s: closed with published events unconfirmed", self.name)
-            if self._is_durable and session.inbox:
+            if self._is_durable and session.own_events():
                 LOGGER.warning("%s: closed without requeueing its unread events", self.name)
 
     def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> Event:
+        self._session.empty_hands()
         await self._until(lambda: self._session.inbox or self._is_closed)
         if not self._session.inbox:
             raise StopAsyncIteration
@@ -261,18 +270,18 @@ class Client:
         address = self._peers.address(self.broker)
         while not self._error:
             link = self._attempt = AcknowledgedLink(self._session, self.broker)
-            pause = {} if self._session.pause is None else {"paused": self._session.pause}
-            await link.dial(address, self._secret, hello=self.name, session=self._id, **pause)
+            members = self._session.greeting(self.broker)
+            await link.dial(address, self._secret, hello=self.name, session=self._id, **members)
             self._dial_failure = link.dial_failure
             await link.closed.wait()
             self._error = link.error
+            if self._error:  # the client that has taken the name gets them
+                self._session.drop_borrowed()
             self._session.changed.set()
             await asyncio.sleep(REDIAL_SECONDS)
 
     async def _unsubscribe_all(self) -> None:
-        """If connected, remove all filters, and wait for the reachable brokers to answer a
-        probe.
-        """
+        """If connected, remove all filters, and wait until the reachable brokers know."""
         session = self._session
         if session.link and session.state.wants:
             for text in session.state.wants:
@@ -280,11 +289,25 @@ class Client:
             async with self._deadline("the filters were not removed"):
                 await self._probe()
 
-    async def _requeue(self) -> None:
-        """Hand the unread events back to the broker, for the next client with this name."""
+    async def _hand_over(self) -> None:
+        """Leave the unread events, and no others, to the next client with this name."""
         session = self._session
-        if not session.inbox:
-            return
+        # If the broker does not learn what is finished, the successor merely gets repeats.
+        with suppress(BrokerError, TimeoutError):
+            if session.has_finished_offline and not self._error:
+                await asyncio.wait_for(self.resume(), GRACE_SECONDS)
+        if (link := session.link) and session.is_borrowing:
+            link.send_ack()
+            link.send(Probe(session.state.me, self._next_id()))  # only to have it acknowledged
+            with suppress(BrokerError, TimeoutError):
+                await asyncio.wait_for(self._until(lambda: not link.undelivered()), self.timeout)
+        if session.own_events():
+            await self._requeue()
+        session.drop_borrowed()
+
+    async def _requeue(self) -> None:
+        """Send back the unread events that no broker keeps, as none up to 0.16.0 does."""
+        session = self._session
         if self._error:
             raise BrokerError(f"{self.broker}: unread events were not requeued: {self._error}")
         if self._dialler is None:

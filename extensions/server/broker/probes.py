@@ -29,11 +29,15 @@ class Probes:
         self.router = router
         self.waves: dict[Probe, Wave] = {}
 
-    def on_probe(self, sender: str, probe: Probe) -> None:
-        """Note this broker's version of the filters, and pass the probe to the other neighbours."""
+    def on_probe(self, sender: str, probe: Probe, is_stored: bool = True) -> None:
+        """Note this broker's version of the filters, and pass the probe to the other neighbours.
+
+        If those filters could not be stored, add the version 0, so that the echo confirms nothing.
+        """
         state = self.router.state
         awaited = set[str](greeted(state)) - {sender}
-        self.waves[probe] = Wave(sender, awaited, [state.number(probe.subscriber)])
+        version = state.number(probe.subscriber)
+        self.waves[probe] = Wave(sender, awaited, [version] if is_stored else [version, 0])
         for neighbour in awaited:
             self.router.send(neighbour, probe)
         self.stop_awaiting(sender, probe)  # a leaf answers at once

@@ -1,11 +1,16 @@
-"""A client that closes hands its events over, or says that it could not."""
+"""If its broker keeps no unfinished events, a client that closes hands them back, or says so."""
 
 import asyncio
 
 import pytest
 
-from roamcheck.server.broker import BrokerError, client, link
+from roamcheck.server.broker import BrokerError, client, link, session
 from support.brokers import in_event_loop, publish, take, until
+
+
+@pytest.fixture(autouse=True)
+def _broker_of_0_16(monkeypatch):
+    monkeypatch.setattr(session, "UNFINISHED_EVENTS", 0)
 
 
 async def with_unread_events(brokers, count=2):
@@ -65,6 +70,7 @@ async def test_exception_does_not_cut_requeueing_short(brokers, monkeypatch, cap
     monkeypatch.setattr(client, "GRACE_SECONDS", 0)
     monkeypatch.setattr(link, "FRAME_MESSAGES", 2)  # so that the events need several windows
     first = await with_unread_events(brokers, 200)
+    await first.receive()
     await first.__aexit__(KeyError)
     assert not caplog.messages
     assert await take_as_successor(brokers, 200) == [*range(200)]

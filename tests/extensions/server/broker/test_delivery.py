@@ -109,6 +109,8 @@ async def disturb(brokers, client, random):
 
 @pytest.mark.parametrize("seed", sample(range(12), rows=4))
 @pytest.mark.parametrize("crashes", [False, True])
+# asyncio leaves a transport half made if its server closes while it accepts.
+@pytest.mark.filterwarnings("ignore:.*_SelectorTransport.__del__")
 @in_event_loop
 async def test_random_faults_lose_and_duplicate_nothing(brokers, seed, crashes, monkeypatch):
     monkeypatch.setattr(link, "SLICE_SECONDS", 0 if seed % 2 else 1)

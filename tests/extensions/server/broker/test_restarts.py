@@ -1,16 +1,17 @@
 """What a broker has acknowledged survives its restart, and the loss of its data is reported."""
 
+import os
 import sqlite3
 import stat
-from contextlib import closing, suppress
+from contextlib import closing
 from itertools import product
+from unittest.mock import Mock
 
 import pytest
 
 from roamcheck import UsageError
-from roamcheck.server.broker import BrokerError, EventsLost
+from roamcheck.server.broker import EventsLost
 from roamcheck.server.broker.store import Store
-from roamcheck.spec.repaired.state import ArrowBroker
 from support.brokers import NAMES, in_event_loop, publish, take, until
 from support.commands import roamcheck
 from support.tables import sample
@@ -128,50 +129,70 @@ async def test_deleted_data_is_reported_and_the_filters_come_back(brokers, wiped
     assert reports in ([0], [0] * len(wiped.split()))
 
 
+@pytest.mark.parametrize("witness", ["parent", "child", "client"])
+@pytest.mark.parametrize("later_commits", [0, 10])
 @in_event_loop
-async def test_a_full_disk_stops_acknowledgements_but_not_deliveries(brokers):
-    brokers.start("b1")
-    subscriber = await brokers.client("b1", {})
-    subscriber.disconnect()
-    publisher = await brokers.client("b1", timeout=0.3)
-    store = brokers.services["b1"].store
-    store.db.execute("PRAGMA max_page_count = 100")
-    stored = 0
-    with pytest.raises(BrokerError, match="unconfirmed"):  # noqa: PT012
-        while True:
-            await publish(publisher, [[stored, "x" * 50_000]])
-            stored += 1
-    assert stored > 3
-    assert "disk is full; nothing is acknowledged" in brokers.warnings[0]
-    await subscriber.resume()
-    assert [number for number, _ in await take(subscriber, stored + 1)] == [*range(stored + 1)]
-    publisher.timeout = None
-    await publisher.flush()
+async def test_a_restored_backup_is_reported(brokers, witness, later_commits):
+    names = {"parent": ["b1"], "child": ["b3"], "client": []}[witness]
+    path = brokers.path.with_suffix(".data") / "b2.sqlite"
+    brokers.start("b2", *names)
+    await (await brokers.client("b2", {}, name="w")).close()
+    await until(lambda: len(brokers.services["b2"].links_to_brokers()) == len(names))
     brokers.pass_seconds(1)
-    assert store.path.stat().st_size < 50_000
+    backup = path.read_bytes()
+    publisher = await brokers.client("b2")
+    await publish(publisher, ["lost"])
+    publisher.disconnect()
+    await stop(brokers, "b2", *names)
+    path.write_bytes(backup)
+    brokers.start("b2")
+    stranger = await brokers.client("b2")
+    for number in range(later_commits):
+        await publish(stranger, [number])
+    if names:
+        brokers.start(*names)
+    else:
+        await publisher.resume()
+    successor = await brokers.client("b2", name="w")
+    with pytest.raises(EventsLost, match="has lost data"):
+        await take(successor, later_commits + 1)
 
 
-def test_a_queue_that_has_filled_the_disk_frees_it(tmp_path):
-    """A limit on the size of files stands in for the disk."""
-    resource = pytest.importorskip("resource")
-    store = Store(tmp_path, "b1")
-    state = store.with_filters(ArrowBroker.fresh("b1", (), (), (), None))
-    before = resource.getrlimit(resource.RLIMIT_FSIZE)
-    resource.setrlimit(resource.RLIMIT_FSIZE, (3_000_000, before[1]))
-    try:
-        with suppress(sqlite3.OperationalError):
-            for number in range(100):
-                store.hold(f"{number}{'x' * 100_000}", ["s"])
-                store.commit(state)
-        assert 20 < number < 99
-        for event in [*store.owed][:-1]:
-            store.release(event, ["s"])
-            store.commit(state, grows=False)
-        store.commit(state)
-    finally:
-        resource.setrlimit(resource.RLIMIT_FSIZE, before)
-        store.db.close()
-    assert len(store.rows) == 1
+@in_event_loop
+async def test_data_that_was_only_copied_is_not_reported(brokers):
+    brokers.start()
+    subscriber, publisher = await brokers.client("b2", {"a": 1}), await brokers.client("b3")
+    for _ in range(3):
+        assert await received(subscriber, publisher) == []
+        await stop(brokers, "b2")
+        path = brokers.services["b2"].store.path
+        data = path.read_bytes()
+        brokers.delete_data("b2")
+        path.write_bytes(data)
+        brokers.start("b2")
+    assert not [line for line in brokers.warnings if "lost" in line]
+
+
+@pytest.mark.parametrize("restarted", ["b1", "b2"])
+@in_event_loop
+async def test_a_shared_event_crosses_a_link_once_after_a_restart(brokers, restarted):
+    brokers.start("b1", "b2")
+    await until(lambda: "b2" in brokers.services["b1"].links)
+    other = "b1" if restarted == "b2" else "b2"
+    for name in "uvw":
+        await (await brokers.client(other, {}, name=name)).close()
+    readers = [await brokers.client(other, {}) for _ in range(3)]
+    publisher = await brokers.client(restarted)
+    await stop(brokers, other)
+    await publish(publisher, range(5))
+    await stop(brokers, restarted)
+    brokers.start(other)
+    await until(lambda: all(reader._session.link for reader in readers))
+    arrivals = brokers.services[other].on_event = Mock(wraps=brokers.services[other].on_event)
+    brokers.start(restarted)
+    for reader in readers:
+        assert await take(reader, 5) == [*range(5)]
+    assert arrivals.call_count == 5
 
 
 def test_only_the_owner_can_read_the_data(tmp_path):
@@ -195,8 +216,11 @@ def edited(statement):
         (edited("UPDATE facts SET value = value || '9' WHERE name = 'format'"), "newer version"),
         (edited("DROP TABLE facts"), "another program's file"),
         (lambda path: path.write_text("my notes\n" * 100), "not a database"),
+        (lambda path: os.truncate(path, path.stat().st_size - 1_000), "cut short"),
+        (lambda path: os.truncate(path, 10 * 4_096), "cut short"),
+        (lambda path: os.truncate(path, 0), "cut short"),
     ],
-    ids=["another broker's", "newer", "foreign", "text"],
+    ids=["another broker's", "newer", "foreign", "text", "cut in a page", "cut", "emptied"],
 )
 def test_serve_refuses_a_file_that_is_not_its_own_and_leaves_it_alone(brokers, edit, error):
     store = Store(brokers.path.with_name("elsewhere"), "b1")
@@ -207,6 +231,16 @@ def test_serve_refuses_a_file_that_is_not_its_own_and_leaves_it_alone(brokers, e
     done = roamcheck("serve", "mft-pubsub-r", "b1", *options)
     (line,) = done.stderr.splitlines()
     assert (done.returncode, error in line, store.path.read_bytes()) == (2, True, before)
+
+
+def test_a_damaged_event_is_refused_before_it_can_break_a_link(brokers):
+    store = Store(brokers.path.with_suffix(".data"), "b1")
+    store.db.executescript(
+        "INSERT INTO events VALUES (1, '[\"e'); INSERT INTO owed VALUES (1, 's')"
+    )
+    store.db.close()
+    with pytest.raises(UsageError, match="damaged"):
+        brokers.start("b1")
 
 
 def test_a_second_broker_and_an_unusable_folder_are_refused(tmp_path):

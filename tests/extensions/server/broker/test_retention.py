@@ -13,14 +13,15 @@ from support.brokers import in_event_loop, publish, take, until
 def _small_limits(monkeypatch):
     monkeypatch.setattr(backlog, "MAX_QUEUED_EVENTS", 20)
     monkeypatch.setattr(session, "INBOX_EVENTS", 2)
+    monkeypatch.setattr(session, "UNFINISHED_EVENTS", 1)
     monkeypatch.setattr(link, "WINDOW", 2)
     monkeypatch.setattr(link, "FRAME_MESSAGES", 2)
     monkeypatch.setattr(retention, "EXPIRY_SECONDS", 100)
 
 
-async def stalled(brokers, home, count=100):
+async def stalled(brokers, home, count=100, name=None):
     """Return a reader whose queue is full, and the task of the publisher that waits for it."""
-    reader, publisher = await brokers.client(home, {}), await brokers.client("b1")
+    reader, publisher = await brokers.client(home, {}, name=name), await brokers.client("b1")
     publishing = asyncio.create_task(publish(publisher, range(count)))
     limits = brokers.services[home].retention
     await until(lambda: (queue := limits.queue(reader.name)) and queue.is_overfull)
@@ -43,10 +44,11 @@ async def take_until(client, last):
 
 @pytest.mark.parametrize("home", ["b1", "b3"])
 @pytest.mark.parametrize("upset", ["nothing", "request", "reconnect", "move", "restart"])
+@pytest.mark.parametrize("name", [None, "w"])
 @in_event_loop
-async def test_a_slow_reader_holds_its_publisher_back_and_loses_nothing(brokers, home, upset):
+async def test_a_slow_reader_holds_its_publisher_back_and_loses_nothing(brokers, home, upset, name):
     brokers.start()
-    reader, publishing = await stalled(brokers, home)
+    reader, publishing = await stalled(brokers, home, name=name)
     if upset == "request":  # the answer overtakes the events
         await reader.subscribe({"other": 1})
     elif upset == "reconnect":
@@ -66,6 +68,36 @@ async def test_flush_times_out_while_a_queue_is_full(brokers):
     await stalled(brokers, "b1")
     with pytest.raises(BrokerError, match="unconfirmed"):
         await publish(await brokers.client("b1", timeout=0.2), [0])
+
+
+@pytest.mark.parametrize("home", ["b1", "b3"])
+@in_event_loop
+async def test_publishers_that_give_up_add_nothing_to_a_full_queue(brokers, home):
+    brokers.start()
+    _, publishing = await stalled(brokers, home)
+    await until(lambda: any(each.is_waiting for each in brokers.services["b1"].links.values()))
+    publishing.cancel()
+    for number in range(5):
+        publisher = await brokers.client("b1")
+        publisher.timeout = 0.02
+        with pytest.raises(BrokerError, match="unconfirmed"):
+            await publish(publisher, [f"late {number}"])
+        publisher.disconnect()
+    assert not [event for event in brokers.services["b1"].store.owed if "late" in event]
+
+
+@in_event_loop
+async def test_each_finished_event_keeps_a_named_reader_present(brokers, monkeypatch):
+    monkeypatch.setattr(session, "INBOX_EVENTS", 100)
+    brokers.start("b1")
+    reader, publishing = await stalled(brokers, "b1", name="w")
+    payloads = await take(reader, 1)
+    for _ in range(3):
+        brokers.pass_seconds(retention.ABSENT_SECONDS - 5)
+        payloads += await take(reader, 1)
+        await reader.subscribe({})
+    assert payloads + await take(reader, 96) == [*range(100)]
+    await publishing
 
 
 @in_event_loop
@@ -184,10 +216,11 @@ async def test_a_client_behind_a_broker_that_is_down_does_not_expire(brokers):
     assert await take(far, 1) == [0]
 
 
+@pytest.mark.parametrize("running", [("b1", "b2", "b3"), ("b2", "b3"), ("b3",)], ids="-".join)
 @in_event_loop
-async def test_a_closed_client_without_a_name_leaves_no_record(brokers):
-    brokers.start()
-    await (await brokers.client("b3", {})).close()
-    await until(lambda: len(brokers.services["b3"].links) == 1)
+async def test_a_closed_client_without_a_name_leaves_no_record(brokers, running):
+    brokers.start(*running)
+    await (client := await brokers.client("b3", {})).close()
+    await until(lambda: client.name not in brokers.services["b3"].links)
     brokers.pass_seconds(retention.RETURN_SECONDS)
     await until(lambda: not known(brokers))

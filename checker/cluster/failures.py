@@ -6,6 +6,7 @@ import re
 import socket
 import sys
 from collections.abc import Mapping
+from contextlib import suppress
 from functools import cache
 from importlib import metadata
 
@@ -19,7 +20,7 @@ PACKAGES = ("numpy", "pyarrow")
 MAX_SUMMARY_LENGTH = 400  # characters
 PYTHON_MISMATCH = (
     "the executors have Python {0}, the driver {1}: set PYSPARK_PYTHON, or --conf"
-    " spark.pyspark.python=PATH, so that both use the same version"
+    " spark.pyspark.python=PATH, so that both use the same version; spark.archives can ship one"
 )
 LONG_SOCKET_PATH = (
     "executors have too long a path for Unix sockets: set"
@@ -87,6 +88,12 @@ def translate_spark_error(error: BaseException) -> Exception:
     if isinstance(error, RoamcheckError | SparkJobError):
         return error
     summary = summarize_error(error)
+    needed = "{}.{}".format(*sys.version_info)
+    if (
+        "executors have no roamcheck" in summary
+        and (found := executor_python() or needed) != needed
+    ):
+        summary = PYTHON_MISMATCH.format(found, needed)
     kind, _, message = summary.partition(": ")
     if kind == ShippingError.__name__:
         return ShippingError(message)
@@ -97,6 +104,15 @@ def translate_spark_error(error: BaseException) -> Exception:
         marker in summary for marker in (VersionMismatchError.__name__, "executors have")
     )
     return EngineSetupError(summary) if is_misconfigured else SparkJobError(summary)
+
+
+def executor_python() -> str:
+    """Return the version of an executor's Python, which the JVM asks since no worker can start."""
+    with suppress(Exception):  # there is no JVM with Spark Connect, or it has failed too
+        context = sys.modules["pyspark"].SparkContext._active_spark_context
+        (line,) = context._jsc.parallelize([], 1).pipe([context.pythonExec, "-V"]).collect()
+        return str(re.findall(r"\d+\.\d+", line)[0])
+    return ""
 
 
 @cache

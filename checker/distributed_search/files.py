@@ -217,7 +217,7 @@ class DistributedManifest(Manifest):
         """Create the folder and a subfolder for each kind of file. Raises StoreError."""
         super().prepare()
         for name in FOLDERS:
-            (self.folder / name).mkdir(exist_ok=True)
+            (self.folder / name).mkdir(0o700, exist_ok=True)  # states keep secrets unmasked
 
     def discard(self) -> None:
         """Delete the checkpoint of the current search."""

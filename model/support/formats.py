@@ -22,6 +22,7 @@ DATABASE: Final = "roamcheck-database/1"
 CHECKPOINT: Final = "roamcheck-checkpoint 1"
 FRONTIER: Final = "roamcheck-frontier 2"
 BROKER_DATA: Final = "roamcheck-broker-data/2"
+RESULT: Final = "roamcheck-result/1"  # a record of `--json`
 MARKERS: Final = (
     SCENARIO,
     TRACE,

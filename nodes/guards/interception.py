@@ -15,7 +15,7 @@ if Cython compiled the function, or if the class inherits the method.
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from functools import partial
 from types import FrameType, FunctionType
 from typing import Any
@@ -44,21 +44,26 @@ LIBRARIES = ("numpy", "pyarrow", "grpc", "zmq", "confluent_kafka")
 LOAD_EXTENSION = "_imp.exec_dynamic"
 
 
-def listen_to_events(events: Mapping[str, object], listener: Listener) -> None:
-    """Pass these audit events to `listener`. Python cannot remove such a hook."""
+def listen_to_events(events: Iterable[str], listener: Listener) -> dict[str, Callable[..., None]]:
+    """Pass these audit events to `listener`. Python cannot remove such a hook.
+
+    Return the table that the hook consults: an event is ignored while its entry is taken out.
+    """
     require_ctypes()  # every check of user code passes here
 
     def notify(event: str, *arguments: object) -> None:
         listener(event, sys._getframe().f_back, arguments)
 
     def filter_event(event: str, arguments: tuple[object, ...]) -> None:
-        if event in events:
+        if event in table:
             listener(event, sys._getframe().f_back, arguments)
 
+    table: dict[str, Any] = {event: partial(notify, event) for event in events}
     if native.is_built():
-        extension.add_audit_listeners({event: partial(notify, event) for event in events})
+        extension.add_audit_listeners(table)
     else:
         sys.addaudithook(filter_event)
+    return table
 
 
 class Diversions:

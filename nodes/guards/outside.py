@@ -26,6 +26,7 @@ TERMINALS = ("CON", "CONOUT$") if os.name == "nt" else ("/dev/stdout", "/dev/std
 OUTPUT_PATHS = (os.devnull, *TERMINALS)
 UNSHARED_MAPPINGS = (1, 3)  # mmap.ACCESS_READ and ACCESS_COPY
 MAP_DESCRIPTOR_OFFSET = 5 * tuple.__itemsize__  # of `fd` and `flags` in CPython's `mmap_object`
+CALL_C = "ctypes.call_function"
 POOLS = ("concurrent.futures.thread", "concurrent.futures.process", "multiprocessing.pool")
 # The first descriptor of a simulated disk. No real descriptor is that large.
 FIRST_VIRTUAL_DESCRIPTOR = 2**30
@@ -48,6 +49,7 @@ class Harm(Enum):
     THREAD = "run code in another thread"
     SIGNAL = "signal a real process"
     EXIT = "end the checker"
+    UNKNOWN = "run C code that may change anything"
 
 
 class Rule(NamedTuple):
@@ -126,6 +128,17 @@ def maps_a_file(mapping: Any, *_: object) -> bool:
     if mapping.closed:
         return False
     return os.name == "nt" or not (has_known_map_layout() and is_anonymous(mapping))
+
+
+def is_view_of_a_file(value: Any) -> bool:
+    """Return whether `value` is a buffer through which a write would reach a mapped file."""
+    base = value
+    with suppress(ValueError):  # a view is released, or an array's type has no buffer
+        while is_a(base, memoryview) or stored_attribute(type(base), "__array_interface__"):
+            base = base.obj if is_a(base, memoryview) else getattr(base, "base", None)
+        if base is not value and type(base).__module__ == "mmap" and maps_a_file(base):
+            return "ACCESS_COPY" not in repr(base) and not memoryview(value).readonly
+    return False
 
 
 def is_anonymous(mapping: object) -> bool:
@@ -253,6 +266,7 @@ EVENTS = {
     **rules(Harm.THREAD, "start_new_thread start_joinable_thread", "_thread.", "thread."),
     **rules(Harm.SIGNAL, "os.kill os.killpg signal.pthread_kill"),
     "os.exec": Rule("os.exec", Harm.EXIT),
+    CALL_C: Rule(CALL_C, Harm.UNKNOWN),
 }
 C_LIBRARY = "libc."
 # Maps each function of the C library to the equivalent Python call, as `harmless` names it.

@@ -19,11 +19,14 @@ from types import CellType, CodeType, FunctionType, MappingProxyType, ModuleType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
+from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.support.inspection import contents_of, is_a, is_routine
 from roamcheck.nodes.values.set_slots import CACHES
 from roamcheck.nodes.warning_codes import CodedWarning
 
 from .determinism import Traits
+from .external import declaration
+from .outside import is_view_of_a_file
 from .reachability import CachedFunction, Checkpoint, Scan
 from .watches import AttributeWatch, Change, Watch, touched
 
@@ -123,9 +126,17 @@ class SharedState:
                 self.add(f"{kind.__module__}.{kind.__qualname__}.{name}", members.pop(name))
 
     def find_caches(self) -> None:
-        """Note the `functools.cache` functions under test, and watch the results that they hold."""
+        """Note the `functools.cache` functions under test, and watch the results that they hold.
+
+        Raises ModelError for a new value through which a write cannot be stopped.
+        """
         values: list[Any] = [*islice(self.scan.visited.values(), self.inspected, None)]
         self.inspected += len(values)
+        if "open" not in self.harmless and any(map(is_view_of_a_file, values)):
+            raise ModelError(
+                "the model holds a writable view of a mapped file, through which it could change a"
+                f" real file unseen: map it read-only, copy it, or add {declaration('open')}"
+            )
         for cache in values:
             function = vars(cache).get("__wrapped__") if type(cache) is CachedFunction else None
             if type(function) is not FunctionType:

@@ -199,3 +199,18 @@ def test_a_secret_that_names_a_node_changes_no_verdict(monkeypatch):
         assert "had another value" not in output("replay", trace, "--model", "plain.py", code=0)
         monkeypatch.delenv(name)
     output("replay", trace, "--model", "plain.py", code=0)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "run plain.py --tasks --seeds 1 --logs kept",
+        "check plain.py --checkpoint kept --max-states 2",
+        "sweep served.py --deviations 1 --master none --out kept",
+    ],
+)
+def test_only_the_owner_can_read_what_keeps_real_values(line):
+    roamcheck(*line.split())
+    patterns = "*/*.ndjson", "*.bin", "checkpoint.json", "jobs"
+    kept = [path for pattern in patterns for path in Path("kept").glob(pattern)]
+    assert {path.stat().st_mode & 0o077 for path in kept} == {0}

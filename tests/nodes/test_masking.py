@@ -113,3 +113,23 @@ def test_data_is_masked_except_where_it_must_be_read_back(monkeypatch):
     monkeypatch.setenv("MY_SECRET", PLAIN)
     row = {"error": [PLAIN], "trace": PLAIN, "result": Verbatim(PLAIN)}
     assert masked_data(row, kept=["trace"]) == row | {"error": ["$MY_SECRET"]}
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "hidden"),
+    [
+        *(("DB_PASSWORD", word, word) for word in ("whatever", "password", "postgres")),
+        ("DATABASE_URL", "postgres://app:pw-51c0ffee@db/0", "pw-51c0ffee"),
+        ("DATABASE_URL", "postgres://app:p%40ss-w0rd@db/0", "p@ss-w0rd"),
+        ("DATABASE_URL", "postgres://app:tiny@db/0", "tiny"),
+        ("CACHE", "redis://:pw@with-at@cache", "pw@with-at"),
+        ("BROKERS", "amqp://a:first-pw1@x,amqp://a:second-pw2@y", "second-pw2"),
+        ("REMOTE", "https://made0up1token2for3tests@host/repo", "made0up1token2for3tests"),
+        ("DSN", "host=db password=pw-51c0ffee port=1", "pw-51c0ffee"),
+        ("JDBC", "jdbc:mysql://db/x?user=a&password=pw-51c0ffee&ssl=1", "pw-51c0ffee"),
+    ],
+)
+def test_a_password_is_masked_wherever_it_stands(name, value, hidden, monkeypatch):
+    monkeypatch.setenv(name, value)
+    assert hidden not in masked(value)
+    assert (hidden in masked(f"a {hidden} b")) == (hidden == "tiny")

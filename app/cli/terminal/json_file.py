@@ -19,6 +19,7 @@ from roamcheck.checker.support.storage.jsonlines import encode_line, parse_objec
 from roamcheck.checker.support.storage.outputs import RESULTS, may_replace
 from roamcheck.checker.support.storage.writing import write_file
 from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.model.support.formats import RESULT
 
 VERDICTS = (ExitCode.HOLDS, ExitCode.VIOLATED, ExitCode.UNDECIDED)
 NO_RESULT = "the command ended without a result; standard error says why"
@@ -73,5 +74,7 @@ def record_exit_code(path: Path, code: int) -> None:
     if code in (codes or (VERDICTS if lines else [ExitCode.HOLDS])):
         return
     last = parse_object(lines.pop()) if lines else None
-    lines.append(encode_line((last or {"error": NO_RESULT}) | {"exit_code": code}))
+    lines.append(
+        encode_line((last or {"error": NO_RESULT, "format": RESULT}) | {"exit_code": code})
+    )
     write_file(path, "".join(line + "\n" for line in lines))

@@ -4,43 +4,40 @@ No file is lost unless it is an unedited output. A file whose path is printed, s
 takes the next free number (`write_numbered`). A file with a fixed name, such as a figure, moves the
 earlier file to a subfolder (`write_generated`).
 
-A CSV or PDF file has no room for a checksum, and a list of checksums would litter the folder. So an
-output is *sealed*: the last digits of its modification time are a checksum of its content. An edit
-or a copy breaks the seal, and a file system with coarse times never keeps one. Both err towards
-keeping a file.
+A CSV or PDF file has no room for a checksum, so each folder lists those of its outputs in
+`CHECKSUMS`, in the format of `sha256sum`. The list is only appended to, so that several commands
+can share it. Without it, every file counts as the user's.
 """
 
 from __future__ import annotations
 
 import logging
 import os
-import time
-import zlib
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
+from hashlib import sha256
 from itertools import count
 from pathlib import Path
 
 from .files import FileError
-from .writing import atomic_file, encoded, write_errors
+from .locks import wait_for_lock
+from .writing import encoded, is_read_only, write_errors, write_file
 
 LOG = logging.getLogger("roamcheck")
 ARCHIVE_PREFIX = "previous-"
-SEAL_STEP = 100  # nanoseconds, the resolution of NTFS
-SEAL_PERIOD = 10_000_000  # nanoseconds; a seal makes a file seem older by less than this
+CHECKSUMS = ".roamcheck-checksums"
 
 
-def seal_of(checksum: int) -> int:
-    return checksum * SEAL_STEP % SEAL_PERIOD
+def checksum_line(name: str, data: bytes) -> bytes:
+    """Return a file's entry in `CHECKSUMS`. Git may change the line endings, which is no edit."""
+    return f"{sha256(data.replace(b'\r\n', b'\n')).hexdigest()}  ".encode() + os.fsencode(name)
 
 
 def is_unedited(path: Path) -> bool:
     """Return whether `path` is a generated file that nobody has changed."""
-    with suppress(OSError), path.open("rb") as file:
-        checksum = 0
-        while block := file.read(1 << 20):
-            checksum = zlib.crc32(block, checksum)
-        return path.stat().st_mtime_ns % SEAL_PERIOD == seal_of(checksum)
+    with suppress(OSError):
+        listed = path.with_name(CHECKSUMS).read_bytes().splitlines()
+        return checksum_line(path.name, path.read_bytes()) in listed
     return False
 
 
@@ -52,43 +49,46 @@ def has_content(path: Path, content: str | bytes) -> bool:
     return False
 
 
-def write_generated(path: Path, content: str | bytes, is_own: bool = False) -> None:
-    """Write a sealed file, after moving an edited or foreign file aside. Raises FileError.
-
-    With `is_own`, the caller knows without a seal that the earlier file is an unedited output.
-    """
+def write_generated(path: Path, content: str | bytes) -> None:
+    """Write and list a file, after moving an edited or foreign one aside. Raises FileError."""
     data = encoded(content)
-    is_precious = os.path.isfile(path) and not (
-        is_own or has_content(path, data) or is_unedited(path)
-    )
-    kept = move_aside(path.parent, [path.name]) if is_precious else None
-    try:
-        with write_errors(path), atomic_file(path) as file:
-            file.write(data)
-            file.flush()
-            now = time.time_ns()
-            with suppress(OSError):  # some network file systems refuse to set times
-                os.utime(file.name, ns=(now, now - (now - seal_of(zlib.crc32(data))) % SEAL_PERIOD))
-    except FileError:
+    if not has_content(path, data):
+        kept = make_room(path)
+        try:
+            write_file(path, data)
+        except FileError:
+            if kept is not None:
+                with suppress(OSError):
+                    (kept / path.name).rename(path)
+                    kept.rmdir()
+            raise
         if kept is not None:
-            with suppress(OSError):
-                (kept / path.name).rename(path)
-                kept.rmdir()
-        raise
-    if kept is not None:
-        LOG.warning("note: the earlier %s may be your work, so it was moved to %s", path.name, kept)
+            LOG.warning(
+                "note: the earlier %s may be your work, so it was moved to %s", path.name, kept
+            )
+    if not is_unedited(path):
+        with suppress(OSError), path.with_name(CHECKSUMS).open("ab") as checksums:
+            checksums.write(checksum_line(path.name, data) + b"\n")
 
 
-def remove_generated(path: Path, is_own: bool = False) -> None:
+def make_room(path: Path) -> Path | None:
+    """Move an edited or foreign file aside, and return its new folder. Raises FileError."""
+    if is_read_only(path):
+        raise FileError(f"{path}: is read-only; make it writable, or name another folder")
+    if not os.path.isfile(path) or is_unedited(path):
+        return None
+    if path.is_symlink():
+        raise FileError(f"{path}: links to a file that may be your work; remove the link")
+    return move_aside(path.parent, [path.name])
+
+
+def remove_generated(path: Path) -> None:
     """Delete an outdated output, or move it aside if it is edited or foreign. Raises FileError."""
-    if not os.path.isfile(path):
-        return
-    if is_own or is_unedited(path):
-        with write_errors(path):
-            path.unlink(missing_ok=True)
-    else:
-        kept = move_aside(path.parent, [path.name])
+    if kept := make_room(path):
         LOG.warning("note: the outdated %s was moved to %s", path.name, kept)
+    elif os.path.isfile(path):
+        with write_errors(path):
+            os.unlink(os.path.realpath(path))
 
 
 def numbered(path: Path) -> Iterator[Path]:
@@ -98,23 +98,13 @@ def numbered(path: Path) -> Iterator[Path]:
 
 
 @contextmanager
-def reservation(path: Path) -> Iterator[bool]:
-    """Keep other processes from choosing `path` during the block. Raises FileError.
-
-    Yield False if another process is just deciding about that name, so that nobody waits.
-    """
-    marker = path.with_name(f".{path.name}.lock")
-    with write_errors(path):
-        path.parent.mkdir(parents=True, exist_ok=True)
-        try:
-            marker.touch(exist_ok=False)
-        except FileExistsError:
-            yield False
-            return
-        try:
-            yield True
-        finally:
-            marker.unlink(missing_ok=True)
+def choosing_names(folder: Path) -> Iterator[None]:
+    """Keep other processes from choosing a name in `folder` during the block. Raises FileError."""
+    with write_errors(folder), ExitStack() as stack:
+        folder.mkdir(parents=True, exist_ok=True)
+        with suppress(OSError):  # the list is another user's, or the file system has no locks
+            wait_for_lock(stack.enter_context((folder / CHECKSUMS).open("ab")).fileno())
+        yield
 
 
 def write_numbered(first: Path, text: str) -> Path:
@@ -122,12 +112,9 @@ def write_numbered(first: Path, text: str) -> Path:
 
     Return that path. Raises FileError.
     """
-    paths = numbered(first)
-    while not has_content(path := next(paths), text):
-        with reservation(path) as is_reserved:
-            if is_reserved and not os.path.lexists(path):
-                write_generated(path, text)
-                break
+    with choosing_names(first.parent):
+        path = next(p for p in numbered(first) if has_content(p, text) or not os.path.lexists(p))
+        write_generated(path, text)
     return path
 
 

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import os
+import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
+lazy import msvcrt
 
 from roamcheck.nodes.support.quoting import printable
 
@@ -57,6 +59,15 @@ def lock_patiently(folder: Path) -> int:
             return lock(folder)
         time.sleep(RETRY_SECONDS)
     return lock(folder)
+
+
+def wait_for_lock(handle: int) -> None:
+    """Lock an open file until it is closed. Raises OSError if there are no locks."""
+    if sys.platform == "win32":
+        os.lseek(handle, 1 << 30, os.SEEK_SET)  # nobody could read a byte that is locked
+        msvcrt.locking(handle, msvcrt.LK_LOCK, 1)
+    else:
+        fcntl.flock(handle, fcntl.LOCK_EX)
 
 
 def lock(path: Path, is_shared: bool = False) -> int:

@@ -14,32 +14,20 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, NamedTuple, TextIO
 
+from roamcheck.model.support.formats import RESULT
 from roamcheck.nodes.support.quoting import printable
 
 from .files import FileError
 from .jsonlines import is_comment, parse_object
-from .writing import write_errors, write_file
+from .writing import is_read_only, write_errors, write_file
 
 LOG = logging.getLogger("roamcheck")
 MAX_LINE = 64 << 20  # characters; the record of a report is one line
 MAX_PAGE_HEAD = 1 << 20  # characters; the styles precede the marks of a page
 # Sweeps, comparisons and checkpoints keep these files in their folders.
 STORE_FILES = ("sweep.json", "grid.jsonl", "runs.parquet", "compare.json", "checkpoint.json")
-# Most records of `--json` have no format marker, so they are told by their keys. The first record
-# of every command, in every release, has all the keys of one entry.
-RESULT_KEYS = (
-    "exit_code",
-    "warning_codes",
-    "scenario network file",  # a model's result or refusal
-    *("scenario title states properties", "scenario drawn", "scenario reach answer"),
-    *("scenario filter relation", "protocol property verdict"),  # prove
-    *("step kind from to", "status summary steps"),  # replay
-    *("kind asked", "hunts out", "out questions"),  # sweep and report
-    *("configuration protocol seed", "set error"),  # the radio's simulations
-    *("name runs check", "logs verdict", "node at"),  # run, validate and serve
-    *("name title moves", "name says", "name values question", "name algorithm killed_by"),  # list
-    *("file valid", "file scenario error", "name error", "logs error"),
-)
+# The records of `--json` that are in a stored format have its marker instead of RESULT.
+OTHER_RESULTS = ("roamcheck-scenario/", "roamcheck-probability/", "roamcheck-comparison/")
 PAGE_MARKS = ('<link rel="icon" href="data:,">', '<svg width="0" height="0" style="position:')
 PLOT_START = '<svg xmlns="http://www.w3.org/2000/svg" class="probability"'
 
@@ -60,15 +48,10 @@ def first_record(file: TextIO) -> dict[str, Any]:
 
 
 def is_result(file: TextIO) -> bool:
-    record = first_record(file)
-    marker = str(record.get("format"))
-    if marker.startswith("roamcheck-scenario/"):  # the record of `scenarios show`
-        return True
-    if "trace/" in marker or ("do" in record and "step" not in record):  # a trace or a log
-        return False
-    if [*record] in (["error"], ["address"]):  # a refusal, or the record of `explore`
-        return True
-    return any(record.keys() >= {*keys.split()} for keys in RESULT_KEYS)
+    """Return whether each line is a record of `--json`."""
+    lines = filter(str.strip, iter(lambda: file.readline(MAX_LINE), ""))
+    markers = (str((parse_object(line) or {}).get("format")) for line in lines)
+    return all(marker == RESULT or marker.startswith(OTHER_RESULTS) for marker in markers)
 
 
 def is_trace(file: TextIO) -> bool:
@@ -105,9 +88,9 @@ def may_replace(path: Path, kind: Kind) -> bool:
         return not os.path.isdir(path)
     real = Path(os.path.realpath(path))
     if real.name == "grid.jsonl" and os.path.exists(real.with_name("sweep.json")):
-        return False  # a sweep's own file, although its lines equal those of `--json`
+        return False  # a sweep's own file, although its lines may equal those of `--json`
     with suppress(OSError), path.open(encoding="utf-8-sig", errors="replace") as file:
-        return not path.stat().st_size or kind.is_own(file)
+        return not is_read_only(path) and (not path.stat().st_size or kind.is_own(file))
     return False
 
 
@@ -120,7 +103,8 @@ def claim_file(path: Path, kind: Kind, others: Iterable[str] = ()) -> None:
     if os.path.isdir(path):
         raise FileError(f"{where}: is a folder; expected a file")
     if not may_replace(path, kind):
-        raise FileError(f"{where}: exists, and is not a {kind.noun}; name another output file")
+        problem = "is read-only" if is_read_only(path) else f"exists, and is not a {kind.noun}"
+        raise FileError(f"{where}: {problem}; name another output file")
     if os.path.exists(path) and not os.path.isfile(path):
         return  # a pipe or device, which several outputs can share
     with write_errors(path), suppress(FileNotFoundError, NotADirectoryError):

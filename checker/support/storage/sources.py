@@ -13,7 +13,8 @@ from roamcheck.native.sources import is_source as is_native_source
 from roamcheck.nodes.analysis.origins import OWN_PACKAGES
 
 WITHOUT_VERDICTS = ("roamcheck.app.", "roamcheck.server.")
-VERDICT_PACKAGES = tuple(name.rstrip(".") for name in OWN_PACKAGES if name not in WITHOUT_VERDICTS)
+PACKAGES = (*OWN_PACKAGES, "roamcheck.pubsub.")  # analyses count `pubsub` as the user's code
+VERDICT_PACKAGES = tuple(name.rstrip(".") for name in PACKAGES if name not in WITHOUT_VERDICTS)
 
 
 @cache

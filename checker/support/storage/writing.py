@@ -14,12 +14,23 @@ from roamcheck.nodes.support.quoting import printable
 from .files import FileError
 
 
+def privately(path: str, flags: int) -> int:
+    """Create a file for its owner alone, since it keeps secrets unmasked. This is an `opener`."""
+    return os.open(path, flags, 0o600)
+
+
+def is_read_only(path: Path) -> bool:
+    """Return whether a file is protected. To replace it would need only its folder's permission."""
+    return os.path.isfile(path) and not (path.stat().st_mode & 0o222 and os.access(path, os.W_OK))
+
+
 @contextmanager
-def atomic_file(path: Path, durable: bool = False) -> Iterator[BinaryIO]:
+def atomic_file(path: Path, durable: bool = False, private: bool = False) -> Iterator[BinaryIO]:
     """Yield a file that replaces `path` if the block succeeds. Raises OSError.
 
     A pipe or device is written directly, and a symbolic link is followed. Without `durable`, a
-    crash of the host may leave an empty file under the final name.
+    crash of the host may leave an empty file under the final name. A `private` file is readable by
+    its owner alone.
     """
     if path.exists() and not path.is_file():
         with path.open("wb") as file:
@@ -31,8 +42,8 @@ def atomic_file(path: Path, durable: bool = False) -> Iterator[BinaryIO]:
     name = os.fsencode(path.name)[:200].decode(errors="ignore")
     temporary = path.with_name(f".{name}.{int.from_bytes(os.urandom(6))}")
     try:
-        with temporary.open("xb") as file:
-            if path.exists():
+        with open(temporary, "xb", opener=privately if private else None) as file:
+            if path.exists() and not private:
                 temporary.chmod(stat.S_IMODE(path.stat().st_mode))
             yield file
             if durable:
@@ -58,7 +69,9 @@ def encoded(content: str | bytes) -> bytes:
     return content.encode(errors="backslashreplace") if isinstance(content, str) else content
 
 
-def write_file(path: Path, content: str | bytes, durable: bool = False) -> None:
+def write_file(
+    path: Path, content: str | bytes, durable: bool = False, private: bool = False
+) -> None:
     """Replace the file atomically, whatever it holds. Raises FileError."""
-    with write_errors(path), atomic_file(path, durable) as file:
+    with write_errors(path), atomic_file(path, durable, private) as file:
         file.write(encoded(content))

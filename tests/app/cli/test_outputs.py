@@ -11,6 +11,7 @@ import pytest
 import roamcheck as api
 from roamcheck.app.cli.arguments import OUTPUT_FILES
 from roamcheck.app.cli.group import COMMANDS, commands
+from roamcheck.checker.support.storage import locks
 from roamcheck.checker.support.storage.outputs import RESULTS, may_replace
 from roamcheck.nodes.errors import UsageError
 from support.commands import roamcheck
@@ -227,7 +228,7 @@ def test_a_folder_keeps_edited_outputs_and_gains_nothing_by_a_repetition(line):
     assert first
     run(line)
     assert snapshot("out").keys() == first.keys()
-    edited = {path: data + b"\n" for path, data in first.items()}
+    edited = {path: data + b"\n" for path, data in first.items() if path.suffix}
     for path, data in edited.items():
         path.write_bytes(data)
     assert run(line).returncode == code
@@ -273,3 +274,39 @@ def test_a_full_disk_keeps_the_exit_code(line, monkeypatch):
         done = run(line)
     assert "No space left on device; it is not saved" in done.stderr
     assert done.returncode == run(line).returncode != 2
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        '{"node": "n1", "at": "noon"}\n',
+        '{"exit_code": 0}\n',
+        '{"format": "roamcheck-result/1"}\n{"mine": 1}\n',
+        '{"format": "roamcheck-result/2"}\n',
+    ],
+)
+def test_json_replaces_only_marked_records(text):
+    Path("mine.json").write_text(text)
+    assert_refused("check mine.py --json mine.json", "mine.json")
+    assert_refused("check mine.py --json mine.json --no-such-option", "mine.json")
+
+
+def test_json_replaces_its_own_standard_output_unless_that_is_read_only():
+    Path("out").write_text(run("check mine.py --json -").stdout)
+    assert run("check mine.py --json out").returncode != 2
+    Path("out").chmod(0o444)
+    assert_refused("check mine.py --json out", "is read-only")
+
+
+@pytest.mark.parametrize(("scenario", "code"), [("client-then-broker", 1), ("figure-1a", 2)])
+def test_json_on_a_full_disk_does_not_hide_a_violation(scenario, code):
+    if not os.path.exists("/dev/full"):
+        pytest.skip("needs /dev/full")
+    done = run(f"check {scenario} --json /dev/full")
+    assert (done.returncode, "No space left" in done.stderr) == (code, True)
+
+
+def test_an_enumeration_keeps_out_of_a_folder_in_use(monkeypatch):
+    monkeypatch.setattr(locks, "LOCK_RETRIES", 0)
+    with locks.exclusive(Path("family")):
+        assert_refused("scenarios --enumerate --moves 1 --out family", "in use")

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import zlib
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from tempfile import TemporaryFile
 from typing import Any
@@ -22,11 +22,13 @@ from roamcheck.checker.support.storage.manifests import reject_newer
 from roamcheck.checker.support.storage.resume import reuse_or_archive
 from roamcheck.checker.support.storage.writing import atomic_file
 from roamcheck.nodes.errors import EngineSetupError
+from roamcheck.nodes.guards.data_files import data_file_hashes
 from roamcheck.nodes.support.parsing import parse_json
 
 from .store import StoreError, as_store_error
 
 MANIFEST = "checkpoint.json"
+DATA_FILES = "data files"
 FOLDERS = ("frontier", "visited", "tables")  # where the Spark engine keeps its checkpoint data
 LOGS = ("parents", "steps", "degrees", "edges", "full")  # the compiled engine's files NAME.bin
 
@@ -45,6 +47,10 @@ class Manifest:
         self.folder = folder
         self.about = json.loads(json.dumps(about))  # as JSON would return it, for comparison
         self.resume = resume
+
+    def inputs(self, earlier_files: Iterable[str] = ()) -> dict[str, Any]:
+        """Return `about`, and the files that the model has read, as a handler may at any depth."""
+        return {**self.about, DATA_FILES: data_file_hashes(earlier_files)}
 
     def prepare(self) -> None:
         """Create the folder and verify that it is writable. Raises OSError or StoreError."""
@@ -89,8 +95,9 @@ class Manifest:
             else:
                 data = [*FOLDERS]
             files = [*data, MANIFEST]
+            current = self.inputs(stored.get(DATA_FILES, ()))
             is_reusable = reuse_or_archive(
-                self.folder, stored, self.about, kind="checkpoint", files=files, resume=self.resume
+                self.folder, stored, current, kind="checkpoint", files=files, resume=self.resume
             )
         except (FileError, StoreError) as error:
             raise CheckpointError(str(error)) from None
@@ -102,9 +109,10 @@ class Manifest:
 
     def write(self, body: Mapping[str, Any], durable: bool) -> None:
         """Replace the manifest atomically, with fsync if `durable`. Raises StoreError."""
-        text = dumps({"about": self.about, **body})
+        text = dumps({"about": self.inputs(), **body})
         head = f'"format": {json.dumps(self.format_name)}, "checksum": {checksum(text)}'
-        with as_store_error(str(self.folder)), atomic_file(self.folder / MANIFEST, durable) as file:
+        path = self.folder / MANIFEST
+        with as_store_error(str(self.folder)), atomic_file(path, durable, private=True) as file:
             file.write(f'{{{head}, "search": {text}}}\n'.encode())
 
 

@@ -21,6 +21,8 @@ from typing import Any, BinaryIO, cast
 import numpy as np
 from numpy.typing import DTypeLike, NDArray
 
+from roamcheck.checker.support.storage.writing import privately
+
 from .arrays import U16, U64, Integers, StateVectors
 
 
@@ -298,4 +300,4 @@ class SpilledChunk:
 def open_log_file(path: Path, new: bool) -> BinaryIO:
     """Open a checkpoint's log for reading and writing, emptied if `new`. Raises StoreError."""
     with as_store_error(str(path)):
-        return LastingFile(path, "w+" if new else "r+")
+        return LastingFile(path, "w+" if new else "r+", opener=privately)

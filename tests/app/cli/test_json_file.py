@@ -9,7 +9,7 @@ import pytest
 from roamcheck.app.cli.group import COMMANDS, commands
 from support.commands import roamcheck
 
-PASSED = '{"passes_strict": true, "exit_code": 0}\n'
+PASSED = '{"passes_strict": true, "exit_code": 0, "format": "roamcheck-result/1"}\n'
 SWEEP = "sweep --protocol mft-pubsub-r --brokers 2 --seeds 3 --out d --master none --workers 1"
 
 

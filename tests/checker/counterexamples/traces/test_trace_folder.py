@@ -1,9 +1,9 @@
 """Commands that overlap in time keep each other's traces, even if the headers are alike."""
 
 import json
-import os
 import time
 from concurrent.futures import ThreadPoolExecutor
+from glob import glob
 from threading import Barrier
 
 from roamcheck.checker.counterexamples.traces.stored.folder import TraceFolder
@@ -24,7 +24,7 @@ def finished(path, content):
 def test_a_later_command_replaces_the_trace_of_the_same_settings(tmp_path):
     names = [finished(tmp_path, each) for each in (text("a"), text("b"), text("b", seed=1))]
     assert names == ["t.jsonl", "t.jsonl", "t.2.jsonl"]
-    assert sorted(os.listdir(tmp_path)) == ["t.2.jsonl", "t.jsonl"]
+    assert sorted(glob("*", root_dir=tmp_path)) == ["t.2.jsonl", "t.jsonl"]
 
 
 def test_the_trace_of_a_running_command_is_kept(tmp_path):
@@ -59,4 +59,4 @@ def test_a_withdrawn_trace_is_deleted_unless_another_command_refers_to_it(tmp_pa
     assert second.write(text("a"), "t") == shared
     for path in shared, first.write(text("a"), "own", is_final=False):
         first.withdraw(path)
-    assert os.listdir(tmp_path) == ["t.jsonl"]
+    assert glob("*", root_dir=tmp_path) == ["t.jsonl"]

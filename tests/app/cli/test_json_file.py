@@ -49,7 +49,7 @@ def raising(error):
 def test_a_refusal_by_click_replaces_an_earlier_pass(name, mistake):
     code, (record,) = run(f"{name} {mistake}")
     assert (code, record["exit_code"]) == (2, 2)
-    assert record.keys() == {"error", "exit_code"}
+    assert record.keys() == {"error", "exit_code", "format"}
 
 
 @pytest.mark.parametrize(("error", "expected"), [(KeyboardInterrupt, 130), (KeyError, 70)])

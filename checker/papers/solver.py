@@ -10,14 +10,15 @@ class Undecided(Exception):
 
 
 def new_solver(
-    logic: str | None = None, timeout: float | None = None, context: z3.Context | None = None
+    logic: str | None = None, work: int | None = None, context: z3.Context | None = None
 ) -> z3.Solver:
-    """Return a solver for an optional SMT-LIB logic, with `timeout` seconds per query.
+    """Return a solver for an optional SMT-LIB logic, with a limit of `work` per query.
 
-    Z3's own Ctrl-C handler is disabled, because it loses interrupts near the end of a query.
+    The limit is in Z3's own units, so that no answer depends on the machine's load. Z3's own
+    Ctrl-C handler is disabled, because it loses interrupts near the end of a query.
     """
     solver = z3.Solver(ctx=context) if logic is None else z3.SolverFor(logic, ctx=context)
     solver.set("ctrl_c", False)
-    if timeout is not None:
-        solver.set("timeout", int(1000 * timeout))
+    if work is not None:
+        solver.set("rlimit", work)
     return solver

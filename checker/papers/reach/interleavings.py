@@ -46,7 +46,7 @@ from .conditions import (
 )
 
 MAX_RUN_LENGTH = 60
-QUERY_TIMEOUT = 20.0  # seconds
+QUERY_WORK = 100_000_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -277,7 +277,7 @@ class InterleavingSearch:
         if run.steps in self.seen:
             return
         self.seen.add(run.steps)
-        solver = new_solver(timeout=QUERY_TIMEOUT, context=self.context)
+        solver = new_solver(work=QUERY_WORK, context=self.context)
         n = len(run.events)
         included = [z3.Bool(f"in{e}", self.context) for e in range(n)]
         position = [z3.Int(f"at{e}", self.context) for e in range(n)]

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from . import filter_steps, link_steps, routing_steps, subscriber_steps
+from . import filter_steps, late_frames, link_steps, routing_steps, subscriber_steps
 from .filter_steps import is_late
 from .state import LOST, NONE, Node, State, Step, when
 
@@ -63,6 +63,7 @@ def is_gone(s: State) -> None:
     s.gone = True
 
 
+LATE_STEPS = tuple(value for value in vars(late_frames).values() if isinstance(value, Step))
 STEPS = (
     *(
         value
@@ -70,11 +71,17 @@ STEPS = (
         for value in vars(module).values()
         if isinstance(value, Step)
     ),
+    *LATE_STEPS,
     must_know,
     is_gone,
 )
 # The steps that only a run on acknowledged links takes.
-LAYER_STEPS = (routing_steps.add_layer, routing_steps.doubt_link, routing_steps.doubt_last_hop)
+LAYER_STEPS = (
+    routing_steps.add_layer,
+    routing_steps.doubt_link,
+    routing_steps.doubt_last_hop,
+    *LATE_STEPS,
+)
 
 
 def pending(s: State) -> Iterator[Action]:

@@ -1,7 +1,7 @@
 """The theorems about the abstract protocol in `protocol.py`, with their lemmas and assumptions.
 
 The invariant holds initially, and every step preserves it. Each lemma then follows from the
-invariant. Z3 proves all of this. `Limits.by_hand` lists the steps from there to the theorems.
+invariant. Z3 proves all of this. `Limits.unchecked` lists the steps from there to the theorems.
 """
 
 from __future__ import annotations
@@ -12,13 +12,23 @@ from functools import partial
 
 import z3
 
+from .filter_invariant import VERSIONS
 from .invariant import INVARIANT, name_of
+from .late_frames import could_change, could_tell, could_turn, covers_messages_in_flight
+from .late_invariant import LATE_EFFECTS, LATE_NUMBERS
 from .obligations import Obligation, holds, initialize, is_enabled, parameters, preservation
-from .protocol import STEPS, is_quiescent
-from .routing_invariant import arrows, at_least_one_copy, is_home, owed_event_is_matched
+from .protocol import STEPS, is_gone, is_quiescent
+from .routing_invariant import (
+    HOMES,
+    LINKS,
+    arrows,
+    at_least_one_copy,
+    is_home,
+    owed_event_is_matched,
+)
 from .state import LOST, Condition, Node, State
 from .termination import termination
-from .terms import restater, to_z3
+from .terms import arbitrary_state, are_brokers, formula, restater, symbols, to_z3
 
 
 @dataclass(frozen=True)
@@ -26,13 +36,11 @@ class Limits:
     """What the theorems assume, what Z3 does not check of them, and what they do not cover."""
 
     assumptions: tuple[str, ...]
-    by_hand: tuple[str, ...]
+    unchecked: tuple[str, ...]
     not_covered: tuple[str, ...]
 
 
 _ASSUMPTIONS = (
-    "nothing arrives between two brokers once either has detected their link's failure, which TCP"
-    " does not ensure",
     "a subscriber is attached to at most one broker at a time, and wants the events it missed",
     "a broker may read what a subscriber sent before it left, until it detects the departure",
     (
@@ -45,7 +53,7 @@ _ASSUMPTIONS = (
 # the abstract protocol for every choice of a subscriber, a filter and an event, so what holds of f
 # holds of each filter. There are finitely many choices, and each real step but a move or a
 # publication lowers the measure of one of them.
-_BY_HAND = (
+_UNCHECKED = (
     "induction along a path",
     "the multiset order",
     "combining several filters and subscribers",
@@ -56,9 +64,11 @@ RELIABLE = Limits(
         "links are FIFO, and neither lose nor duplicate a message while they are up",
         "each end of a failed link detects the failure at a time of its own, and then gets back"
         " exactly the events that did not arrive",
+        "nothing arrives between two brokers once either has detected their link's failure; TCP"
+        " does not ensure that, so it needs acknowledged links",
         *_ASSUMPTIONS,
     ),
-    _BY_HAND,
+    _UNCHECKED,
     (*_NOT_COVERED, "lost messages", "the optional layers"),
 )
 UNDER_LOSS = Limits(
@@ -67,10 +77,11 @@ UNDER_LOSS = Limits(
         " repeated forever gets through",
         "when a link comes up, no frame or acknowledgement of an earlier link is still on the air",
         "each end of a failed link detects the failure at a time of its own, and a broker then"
-        " takes back its unacknowledged events",
+        " takes back its unacknowledged events; until then, it may read late frames",
+        "a subscriber remembers every event that it has received, to discard further copies",
         *_ASSUMPTIONS,
     ),
-    (*_BY_HAND, "the link as a channel"),  # see `round_trip_helps`
+    (*_UNCHECKED, "the link as a channel"),  # see `round_trip_helps`
     (*_NOT_COVERED, "the other layers"),
 )
 
@@ -147,6 +158,21 @@ def induction() -> Iterator[Obligation]:
     invariant = z3.And([*map(holds, INVARIANT)])
     yield Obligation("the invariant holds initially", [], restater(initialize)(invariant))
     yield from preservation()
+
+
+def late_frames_are_covered() -> Iterator[Obligation]:
+    """Yield the obligations that `late_frames.py` covers whatever was in flight at a failure."""
+    yield from always(covers_messages_in_flight)
+    premises = [*map(holds, VERSIONS + LINKS + LATE_NUMBERS + HOMES + LATE_EFFECTS)]
+    s, (z, t) = arbitrary_state(), symbols("zt", "late")
+    could = {"TURN": formula(could_turn, s, t)}
+    could |= {"BSUB": formula(could_tell, s, z, t), "change": formula(could_change, s, z, t)}
+    for step in STEPS:
+        restate = restater(step.effect, *parameters(step))
+        for name, before in could.items():
+            if step is not is_gone and not (after := restate(before)).eq(before):
+                given = [*premises, are_brokers(z), is_enabled(step), before]
+                yield Obligation(f"after {step.name}, a late {name} may still arrive", given, after)
 
 
 def always(*conditions: Condition) -> Iterator[Obligation]:

@@ -71,7 +71,7 @@ def test_every_theorem_is_proved_and_printed_with_its_assumptions(tmp_path, monk
     assert all(assumption in text for assumption in RELIABLE.assumptions)
     last_screen = " ".join(" ".join(process.stdout.splitlines()[-23:]).split())
     limits = (
-        *RELIABLE.by_hand,
+        *RELIABLE.unchecked,
         *RELIABLE.not_covered,
         "not proved: that the Python handlers follow",
     )
@@ -100,7 +100,7 @@ def test_every_theorem_is_proved_under_loss_with_the_assumptions_of_the_link(tmp
         assert "doubt link(b3, b2)" in record["example_run"]
     assert not any(r["scope"] for r in records)  # the induction on the handlers has no frames
     text = " ".join(process.stdout.split())
-    assert all(each in text for each in (*UNDER_LOSS.assumptions, *UNDER_LOSS.by_hand))
+    assert all(each in text for each in (*UNDER_LOSS.assumptions, *UNDER_LOSS.unchecked))
     assert "lost messages" not in text
     assert "not proved: that the Python handlers follow" in text.partition("PASSED")[2]
 

@@ -356,7 +356,7 @@ def test_a_failed_assertion_shows_the_scenario(roamcheck, request, monkeypatch):
     for _ in range(2):  # the second time, there is a saved trace
         with pytest.raises(pytest.fail.Exception, match=r"(?s)\[\[moves\]\].*cause .*seed \d+"):
             roamcheck(brokers=3, properties="delivered", first=True).holds("delivered")
-    assert command("replay", *Path("saved").iterdir()).returncode == 0
+    assert command("replay", *Path("saved").glob("*.jsonl")).returncode == 0
 
 
 @pytest.mark.parametrize("keyword", [{"scenario": "peers-b"}, {"engine": "tabled"}])

@@ -7,7 +7,12 @@ import pytest
 import z3
 
 from roamcheck.checker.papers.proofs import arrow_links, prover, transfer, witness
-from roamcheck.checker.papers.proofs.unbounded import refinement_check, scenarios, step_check
+from roamcheck.checker.papers.proofs.unbounded import (
+    refinement_check,
+    run_check,
+    scenarios,
+    step_check,
+)
 from roamcheck.checker.papers.proofs.unbounded.obligations import Obligation
 from roamcheck.checker.papers.proofs.unbounded.theorems import RELIABLE, THEOREMS, UNDER_LOSS
 from roamcheck.checker.papers.scenario_files import load_scenario
@@ -34,6 +39,8 @@ def search_only(monkeypatch):
     few += ("stranger-then-merge", "subscribe-here-then-there", "subscribe-then-unsubscribe")
     monkeypatch.setattr(refinement_check, "quick_scenarios", lambda: map(load_scenario, few))
     monkeypatch.setattr(step_check, "MAX_NEIGHBOURS", 0)
+    monkeypatch.setattr(run_check, "JUDGED_RUNS", 0)
+    monkeypatch.setattr(run_check, "COMPARED_RUNS", 0)
 
     def limit(*names):
         monkeypatch.setattr(witness, "scenarios_by_size", lambda: [*map(load_scenario, names)])

@@ -124,7 +124,7 @@ def test_frame_numbers_that_wrap_around_do_not_pass(edit):
 
 
 def compare(name):
-    chosen = [scenario for scenario in scenarios.lossy_scenarios() if scenario.name == name]
+    chosen = [scenario for scenario in scenarios.quick_scenarios() if scenario.name == name]
     return check_refinement(LAYERED, scenarios=chosen)
 
 
@@ -154,7 +154,7 @@ def test_an_acknowledged_link_does_not_refine_a_reliable_one(monkeypatch):
 
 
 def test_a_subscriber_that_forgets_its_events_when_it_moves_is_shown(edit):
-    edit(SubscriberNode.link_down, "detach(self.own)", "detach(replace(self.own, has=()))")
+    edit(SubscriberNode.link_down, "detach(self.own)", "detach(replace(self.own, link_seen=()))")
     lifetime = next(each for each in scenarios.lossy_scenarios() if each.name == "lifetime")
     check = RefinementCheck(None, None, lambda text: None)
     check.run([[*scenarios.configurations(lifetime, LAYERED, None)]])

@@ -20,6 +20,7 @@ from roamcheck.checker.papers.proofs.unbounded import (
 )
 from roamcheck.checker.papers.proofs.unbounded.protocol import LAYER_STEPS, STEPS
 from roamcheck.checker.papers.proofs.unbounded.refinement_check import check_refinement
+from roamcheck.checker.papers.proofs.unbounded.run_check import check_runs
 from roamcheck.checker.papers.proofs.unbounded.state import VARIABLES
 from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.spec.algorithms import clients
@@ -162,7 +163,9 @@ def test_a_wrong_step_is_reported_with_its_difference(mutant, difference):
     ),
 )
 def test_only_harmless_mutants_pass_the_quick_check(mutant):
-    assert (check(mutant=mutant).mismatch is None) == (mutant in PASSING)
+    if (result := check(mutant=mutant)).mismatch is None:
+        check_runs(result, PRINTED, mutant=mutant)
+    assert (result.mismatch is None) == (mutant in PASSING)
 
 
 # ---- variants ------------------------------------------------------------------------------------

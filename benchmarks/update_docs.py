@@ -51,7 +51,6 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "speed-rates": speed.published_rates,
     "speed-cases": speed.case_table,
     "sampling": performance.sampling_table,
-    "distributed": performance.spark_engine_table,
     "sweep-overhead": performance.sweep_overhead_table,
     "cluster-model": performance.cluster_model_table,
     "evaluation": evaluation.delivery_rate_table,

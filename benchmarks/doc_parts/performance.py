@@ -30,22 +30,6 @@ def spark_conditions(result: Record) -> str:
     )
 
 
-def spark_engine_table() -> str:
-    """Compare the Spark engine with the compiled engine, with a column per scenario."""
-    result = load_results("distributed")
-    templates = {
-        "states": "{spark[states]:,}",
-        "search time, compiled / Spark": "{tabled[seconds]:.1f} / {spark[seconds]:.1f} s",
-        "whole command, compiled / Spark": "{tabled[wall]:.1f} / {spark[wall]:.1f} s",
-        "CPU time, compiled / Spark": "{tabled[processor]:.1f} / {spark[processor]:.1f} s",
-        "load average": "{load}",
-    }
-    runs = result["runs"]
-    rows = [[label, *map(template.format_map, runs)] for label, template in templates.items()]
-    header = ["", *code(run["scenario"] for run in runs)]
-    return f"{table(header, rows, 1)}\n\n{spark_conditions(result)}"
-
-
 def cluster_model_table() -> str:
     """Return how busy the modelled cluster is, and how the model compares with local Spark."""
     result = load_results("cluster_model")

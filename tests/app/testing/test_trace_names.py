@@ -1,6 +1,6 @@
 """Each counterexample gets a file of its own, whatever its test and property are called."""
 
-import os
+from glob import glob
 
 import pytest
 
@@ -51,14 +51,14 @@ def test_each_test_saves_and_replays_its_own_trace(pytester, name):
     pytester.makepyfile(test_ids=MODEL + TEST.format(ids=ALIKE, name=name))
     first = pytester.runpytest_subprocess(*OPTIONS)
     assert REPLAYED not in first.stdout.str()
-    assert count_files(os.listdir("kept")) == len(ALIKE)
+    assert count_files(glob("*", root_dir="kept")) == len(ALIKE)
     assert REPLAYED in pytester.runpytest_subprocess(*OPTIONS, "-k", "a/b").stdout.str()
 
 
 def test_a_trace_under_the_name_from_an_earlier_release_is_replayed(pytester):
     pytester.makepyfile(test_ids=MODEL + TEST.format(ids=["Alarms/#"], name="it"))
     pytester.runpytest_subprocess(*OPTIONS)
-    (path,) = (pytester.path / "kept").iterdir()
+    (path,) = (pytester.path / "kept").glob("[!.]*")
     path.rename(path.with_name("test_ids.py-test_it-Alarms.unused.2.jsonl"))
     assert REPLAYED in pytester.runpytest_subprocess(*OPTIONS).stdout.str()
 
@@ -66,7 +66,7 @@ def test_a_trace_under_the_name_from_an_earlier_release_is_replayed(pytester):
 def test_a_check_saves_a_trace_for_each_of_similar_properties(tmp_path):
     (tmp_path / "model.py").write_text(MODEL.replace('("unused",)', repr(tuple(ALIKE))))
     roamcheck("check", f"{tmp_path}/model.py:network", "--traces", tmp_path / "kept")
-    assert count_files(os.listdir(tmp_path / "kept")) == len(ALIKE)
+    assert count_files(glob("*", root_dir=tmp_path / "kept")) == len(ALIKE)
 
 
 @pytest.mark.parametrize("plan", [results, scopes], ids=["hunt", "scopes"])

@@ -77,7 +77,7 @@ def test_replay_confirms_the_run_of_an_interrupted_command(folder, arguments):
 
 def test_the_trace_replaces_the_run(folder):
     assert command(*SEARCH, cwd=folder).returncode == 1
-    assert [path.name for path in (folder / RUN).parent.iterdir()] == ["walk.straight.jsonl"]
+    assert [path.name for path in (folder / RUN).parent.glob("[!.]*")] == ["walk.straight.jsonl"]
 
 
 def test_the_run_of_a_refused_model_is_withdrawn(folder):

@@ -155,7 +155,7 @@ def test_capacity_is_validated_but_not_applied(tmp_path):
     )
     done = roamcheck("simulate", "burst.py", "--seeds", 1, "--traces", "t", cwd=tmp_path)
     assert (done.returncode, "capacity" in done.stdout) == (1, False)
-    (trace,) = (tmp_path / "t").iterdir()
+    (trace,) = (tmp_path / "t").glob("[!.]*")
     assert replay(trace, tmp_path / "burst.py").warnings == ()
     with pytest.raises(ModelError, match="capacity"):
         simulate(Network({"a": Reader()}, capacity=0))

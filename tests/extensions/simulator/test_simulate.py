@@ -135,7 +135,7 @@ def test_simulating_with_the_same_seed_gives_the_same_output_and_replayable_trac
     first, second = (roamcheck(*args, cwd=tmp_path) for _ in range(2))
     assert first.stdout == second.stdout
     assert (first.returncode, first.stderr) == (1, "")
-    traces = sorted((tmp_path / "t").iterdir())
+    traces = sorted((tmp_path / "t").glob("[!.]*"))
     assert traces
     for trace in traces:
         assert roamcheck("replay", str(trace), cwd=tmp_path).returncode == 0

@@ -78,7 +78,7 @@ def test_check_enumerate_saves_replayable_traces(tmp_path: Path) -> None:
     )
     assert process.returncode == 1, process.stderr
     assert "never fires" not in process.stdout
-    traces = sorted((tmp_path / "traces").iterdir())
+    traces = sorted((tmp_path / "traces").glob("[!.]*"))
     assert traces
     assert roamcheck("replay", str(traces[0])).returncode == 0
 

@@ -142,7 +142,7 @@ def test_control_characters_and_markup_from_a_model_are_escaped_in_output(tmp_pa
         return result.stdout
 
     assert r"[/x][red] :smile: \x1b[31m\r" in output("check", "model.py")
-    (trace,) = (tmp_path / "roamcheck-traces").iterdir()
+    (trace,) = (tmp_path / "roamcheck-traces").glob("[!.]*")
     assert len(trace.read_text("utf-8").splitlines()) == 3
     record = json.loads(output("check", "model.py", "--json", "-"))
     assert [*record["properties"]] == ["/../../" + TEXT]

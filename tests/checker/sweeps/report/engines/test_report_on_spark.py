@@ -67,7 +67,7 @@ def test_network_report_from_a_uri_matches_sqlite(root, tmp_path):
         expected.stderr,
         expected.stdout,
     )
-    (trace,) = (tmp_path / "roamcheck-traces").iterdir()
+    (trace,) = (tmp_path / "roamcheck-traces").glob("[!.]*")
     for name in ("report.json", trace.relative_to(tmp_path)):
         assert (tmp_path / name).read_bytes() == (root / name).read_bytes()
 

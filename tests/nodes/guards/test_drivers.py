@@ -56,7 +56,7 @@ class App:
     def receive(self, sender, message):
         return self, []
 def model():
-    return Network({{"app": App()}})
+    return Network({{"app": App()}}, harmless={harmless})
 """,
     # Only a later execution dials, in code that the guards have already seen.
     "deviation": """
@@ -67,7 +67,7 @@ class App(Program):
             if self.choose([False, True]):
                 dial()
 def model():
-    return Network({{"app": App()}}, transport="tcp")
+    return Network({{"app": App()}}, transport="tcp", harmless={harmless})
 """,
     "property": """
 class App(Node):
@@ -226,6 +226,8 @@ def run(tmp_path, listener):
     def check(package, setup, call, kind="program", stubs="{}", harmless=()):
         if find_spec(package) is None:
             pytest.skip(f"{package} is not installed")
+        if package == "ctypes":  # a stand-in for any C code, so only its sockets must be stopped
+            harmless = (*harmless, "ctypes.call_function")
         text = PRELUDE.format(
             port=listener.getsockname()[1],
             setup=setup,

@@ -74,6 +74,7 @@ class App(Node):
         pass
 def outcome(*harmless):
     try:
+        harmless = [*harmless, "ctypes.call_function"]
         return str(check(Network({"app": App()}, harmless=harmless)).warnings)
     except ModelError as error:
         return str(error)

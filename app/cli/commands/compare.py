@@ -47,6 +47,7 @@ def compare(protocol: str, **flags: Any) -> None:
     with report.status() as set_status, report.redirect_model_output():
         result = run_comparison(question, set_status)
     lines.add(result.to_json())
+    lines.close()
     if not lines.quiet:
         for warning in result.warnings:
             report.warn(f"warning: {warning}")

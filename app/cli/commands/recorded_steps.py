@@ -57,6 +57,7 @@ def print_mismatch(
         lines.add(recorded_json(system.presenter, step, step.number <= executed))
         mark = "  <- cannot be executed as recorded" if step.number == executed + 1 else ""
         text.append(listing.step_line(step) + mark)
+    lines.close()
     text += listing.ending_lines(recording, "not reproduced")
     print_listing("\n".join(text), lines, form)
 

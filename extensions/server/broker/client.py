@@ -306,7 +306,7 @@ class Client:
         session.drop_borrowed()
 
     async def _requeue(self) -> None:
-        """Send back the unread events that no broker keeps, as none up to 0.16.0 does."""
+        """Send back the unread events that no broker keeps, since an older one has sent them."""
         session = self._session
         if self._error:
             raise BrokerError(f"{self.broker}: unread events were not requeued: {self._error}")

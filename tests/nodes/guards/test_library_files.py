@@ -93,7 +93,9 @@ def run(tmp_path, monkeypatch):
 @pytest.mark.parametrize(("setup", "code"), sample(WRITES, rows=13))
 @pytest.mark.parametrize("kind", ["node", "program"])
 def test_a_write_from_c_is_refused(kind, setup, code, run):
-    with pytest.raises(ModelError, match=r"(?s)calls .*\.py:.*(changes\s+files|own\s+disk)"):
+    with pytest.raises(
+        ModelError, match=r"(?s)(calls .*\.py:|writable view).*(changes\s+files|own\s+disk)"
+    ):
         run(kind, code, setup)
 
 
@@ -141,7 +143,10 @@ def test_a_read_that_would_miss_the_programs_file_is_refused(code, run):
             ("", "pq.write_table(table(), pa.BufferOutputStream())"),
             ("", "pa.ipc.new_stream(io.BytesIO(), table().schema).write(table())"),
             ("pq.write_table(table(), 'new')", "assert pq.ParquetFile('new').read() == table()"),
-            ("M = np.memmap('old')", "M.copy()[0] = 1; struct.pack_into('b', bytearray(1), 0, 1)"),
+            (
+                "M = np.memmap('old', mode='r')",
+                "M.copy()[0] = 1; struct.pack_into('b', bytearray(1), 0, 1)",
+            ),
         ],
         rows=3,
     ),

@@ -21,6 +21,7 @@ from roamcheck.checker.verdicts.ending import Ending
 
 def print_delivery(summary: DeliverySummary, lines: report.JsonLines) -> Ending:
     lines.add(summary)
+    lines.close()
     if summary.cells and not lines.quiet:
         report.prose("This sweep measures delivery in random runs.")
         for title, columns, rows in wording.tables(summary):

@@ -45,6 +45,7 @@ def print_grid(
         fault_models.append({"label": label, "fault_model": stated_phrases(record)})
         states = "error" if "error" in record else f"{record['states']:,}"
         rows.append(((*values, states), verdict_cells(with_shown_names(record, plan.asked))))
+    lines.close()
     if not lines.quiet:
         names = dict.fromkeys(name for _, cells in rows for name in cells)
         table = [(*start, *(cells.get(name, "") for name in names)) for start, cells in rows]
@@ -63,6 +64,7 @@ def print_models(
         lines.add(record)
         label = " ".join([record["model"], *(f"{k}={v}" for k, v in record["set"].items())])
         warn_problems(label, record)
+    lines.close()
     if not lines.quiet:
         print_matrix(with_shown_names(matrix.summarize_matrix(store, plan.asked), plan.asked))
 
@@ -73,6 +75,7 @@ def print_losses(
     """Print the finished jobs of a plan that computes probabilities."""
     for record in json_results(store, plan.jobs, verdict.configuration_json):
         lines.add(record)
+    lines.close()
     rows = configurations(store, {job.key for job in plan.jobs})
     if not lines.quiet:
         print_text(probabilities.result_sentence(rows))

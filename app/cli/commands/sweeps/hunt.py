@@ -71,6 +71,7 @@ def print_hunt(
         for hunt, cell in zip(hunts, summary.hunts, strict=True):
             hunt |= {key: cell[key] for key in ("rates", "runs_with_move")}
     lines.add({"hunts": hunts, **verdict.to_json(), **total, "seconds": round(seconds, 3)})
+    lines.close()
     if not lines.quiet:
         summary = summary or brief_summary(store)
         print_hunt_tables(summary)

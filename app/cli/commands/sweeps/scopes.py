@@ -33,6 +33,7 @@ def print_scopes(
             cause[key] = path and str(Path(folder, path))
     results = {name: summary[name] for name in ("result", "scopes", "causes", "errors")}
     lines.add({**results, **verdict.to_json(), **total, "seconds": round(seconds, 3)})
+    lines.close()
     if not lines.quiet:
         print_scope_report(with_shown_names(summary, plan.asked))
     for row in summary.errors:

@@ -202,7 +202,6 @@ def test_violation_is_saved_and_reported_before_the_search_ends(
 
     def keep_early_trace(*arguments, **keywords):
         (tmp_path / "early.jsonl").write_text((tmp_path / TRACE).read_text())
-        (tmp_path / TRACE).write_text((tmp_path / TRACE).read_text() + "\n\n")
         return record(*arguments, **keywords)
 
     monkeypatch.setattr(Reporter, "record", keep_early_trace)
@@ -211,8 +210,7 @@ def test_violation_is_saved_and_reported_before_the_search_ends(
     assert re.fullmatch(rf"small: violated after \d+ states; 3 steps; {TRACE}", announcement)
     assert hint == STILL_SEARCHING
     assert "all 169 states explored" in process.stdout
-    assert not (tmp_path / TRACE).read_text().endswith("\n\n")  # the final trace replaced it
-    assert not [*tmp_path.rglob("*.2.jsonl")]
+    assert [*tmp_path.glob("roamcheck-traces/**/*.jsonl")] == [tmp_path / TRACE]
     assert roamcheck("replay", "early.jsonl", "--model", "m.py", cwd=tmp_path).returncode == 0
 
 

@@ -74,6 +74,7 @@ FILES = {
     "broker/2": "listed-filters/connection.txt",
     "broker-data/1": "stored-queues/b1.sqlite",
     "broker-data/2": "marked-commits/b1.sqlite",
+    "result/1": "marked-records/check.jsonl",
 }
 
 

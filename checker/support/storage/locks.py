@@ -62,12 +62,12 @@ def lock_patiently(folder: Path) -> int:
 
 
 def wait_for_lock(handle: int) -> None:
-    """Lock an open file until it is closed. Raises OSError if there are no locks."""
-    if sys.platform == "win32":
+    """Lock an open file until it is closed. Raises OSError if its file system has no locks."""
+    if fcntl is not None:
+        fcntl.flock(handle, fcntl.LOCK_EX)
+    elif sys.platform == "win32":
         os.lseek(handle, 1 << 30, os.SEEK_SET)  # nobody could read a byte that is locked
         msvcrt.locking(handle, msvcrt.LK_LOCK, 1)
-    else:
-        fcntl.flock(handle, fcntl.LOCK_EX)
 
 
 def lock(path: Path, is_shared: bool = False) -> int:

@@ -210,7 +210,7 @@ def test_violation_is_saved_and_reported_before_the_search_ends(
     assert re.fullmatch(rf"small: violated after \d+ states; 3 steps; {TRACE}", announcement)
     assert hint == STILL_SEARCHING
     assert "all 169 states explored" in process.stdout
-    assert [*tmp_path.glob("roamcheck-traces/**/*.jsonl")] == [tmp_path / TRACE]
+    assert [*tmp_path.rglob("*.small*.jsonl")] == [tmp_path / TRACE]
     assert roamcheck("replay", "early.jsonl", "--model", "m.py", cwd=tmp_path).returncode == 0
 
 

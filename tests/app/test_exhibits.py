@@ -91,7 +91,7 @@ def test_without_matplotlib_only_the_figure_is_missing(tmp_path, monkeypatch, ca
     (tmp_path / "compare.pdf").write_text("of an earlier run")
     monkeypatch.setitem(sys.modules, "matplotlib", None)
     paths = write_files(RESULT, tmp_path)
-    assert {*paths} == {*tmp_path.iterdir()} - {tmp_path / "previous-1"}
+    assert {*paths} == {*tmp_path.glob("[!.]*")} - {tmp_path / "previous-1"}
     assert (tmp_path / "previous-1" / "compare.pdf").read_text() == "of an earlier run"
     assert {path.suffix for path in paths} == {".html", ".csv", ".tex", ".txt"}
     assert caplog.text.count("matplotlib:") == 1

@@ -38,7 +38,7 @@ MODELS = [
     ("import kit.part", {"receive": "kit.part.SEEN.append(m)"}, "outside the node"),
     ("import aid", {"receive": "aid.remember(m)"}, "outside the node"),
     ("from aid import SEEN", {"receive": "SEEN.append(m)"}, "outside the node"),
-    ("import aid", {"receive": "self.x = aid.draw()"}, "random.random()"),
+    ("import aid", {"receive": "self.x = aid.draw()"}, "partly-tried"),
     ("import aid", {"receive": "self.x = aid.stamp()"}, "time.time()"),
     ("from aid import PEERS", {"invariant": "node.n < 3 and [*PEERS] == sorted(PEERS)"}, "violat"),
     ("from aid import ID", {"receive": "self.x = ID"}, "import-time-value"),
@@ -98,7 +98,8 @@ def test_a_missing_module_matters_only_once_it_is_used(tmp_path):
     model = Program(module="lazy import absent", receive="if self.n > 2: absent.f()")
     assert model.check(tmp_path).ok
     model = Program(module="lazy import absent", receive="absent.f()")
-    assert isinstance(model.check(tmp_path).failure.error, ImportError)
+    with pytest.raises(ModelError, match="cannot import what it uses"):
+        model.check(tmp_path)
 
 
 def test_a_lazy_import_does_not_keep_a_stub(tmp_path, monkeypatch):

@@ -15,6 +15,7 @@ from roamcheck.checker.papers.proofs.unbounded.refinement_check import (
     check_refinement,
 )
 from roamcheck.checker.papers.proofs.unbounded.step_check import single_step_layout
+from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.spec.pubsub import BrokerNode, Client, Party, SubscriberNode
 from roamcheck.spec.readings import PRINTED
 from roamcheck.spec.repaired import frames
@@ -34,7 +35,7 @@ def edit(monkeypatch):
         # Inside a class, a method that calls `super()` keeps its closure.
         source = "class Holder:\n" + textwrap.indent(source.replace(old, new), "    ")
         holder = compile(source, "<fault>", "exec", dont_inherit=True).co_consts[0]
-        (code,) = (c for c in holder.co_consts if getattr(c, "co_name", "") == function.__name__)
+        (code,) = (each for each in nested_code(holder) if each.co_name == function.__name__)
         monkeypatch.setattr(function, "__code__", code)
 
     return replace

@@ -44,6 +44,7 @@ def passing_checks(monkeypatch, tmp_path):
         monkeypatch.setattr(module, "induct", induct)
     passed = Refinement(brokers=7, subscribers=3, events=6, unfinished=None)
     monkeypatch.setattr(transfer, "check_refinement", lambda *_, **__: passed)
+    monkeypatch.setattr(transfer, "check_runs", lambda *_: None)
     monkeypatch.setattr(transfer, "check_steps", lambda *_, **__: StepCheck(unfinished=None))
     monkeypatch.setattr(transfer.Transfer, "prove_lemma", lambda *_: 1)
     monkeypatch.setattr(witness, "scenarios_by_size", list)

@@ -38,7 +38,7 @@ class Antenna(asyncio.DatagramProtocol):
 
     async def open(self):
         self.transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(
-            lambda: self, local_addr=("127.0.0.1", PORT)
+            lambda: self, local_addr=("0.0.0.0", PORT)
         )
 
     def datagram_received(self, frame, address):

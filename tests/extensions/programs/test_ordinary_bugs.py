@@ -3,10 +3,12 @@
 In a model, the text after `#!` replaces its line in the buggy twin.
 """
 
+import asyncio
 import re
 
 import pytest
 
+from roamcheck import Network, Program, check
 from tests.support.commands import roamcheck
 
 HEAD = """
@@ -339,3 +341,17 @@ def test_a_worker_that_waits_for_an_event_may_yet_finish_its_item(tmp_path):
     source = QUEUE.replace("self.queue.task_done()  #! pass", "await asyncio.Event().wait()")
     code, output = checked(tmp_path, source + ALONE, False)
     assert code == 0, output
+
+
+@pytest.mark.parametrize(("host", "codes"), [("127.0.0.1", ["transport"]), ("0.0.0.0", [])])
+def test_datagrams_that_vanish_at_a_socket_on_loopback_are_a_doubt(host, codes):
+    class Radio(Program):
+        async def main(self):
+            self.transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(
+                asyncio.DatagramProtocol, local_addr=(host, 7000)
+            )
+            if self.name == "a":
+                self.transport.sendto(b"x", ("b", 7000))
+
+    result = check(Network({"a": Radio(), "b": Radio()}))
+    assert ([each.code for each in result.warnings], result.ok) == (codes, not codes)

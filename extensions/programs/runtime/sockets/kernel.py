@@ -264,7 +264,14 @@ class Kernel(selectors._BaseSelectorImpl):
         neighbours = precision_of(handler_effects("socket")).on_loopback
         if {(peer, self.name), (self.name, peer)} & neighbours or not is_faithful(PRIVATE_LOOPBACK):
             return True
-        self.assume(f"{peer} cannot reach port {sock.port} of {{}}, which is bound to {sock.host}")
+        text = f"{peer} cannot reach port {sock.port} of {{}}, which is bound to {sock.host}"
+        self.assume(text)
+        if sock.type == socket.SOCK_DGRAM:  # nobody gets an error, so a pass may say nothing
+            precision_of(handler_effects("socket")).warnings["loopback"] = CodedWarning(
+                Code.TRANSPORT,
+                f"{text.format(self.name)}, so its datagrams vanish; bind to 0.0.0.0",
+                subject="loopback",
+            )
         return False
 
     def listener(self, dial: Segment, peer: str) -> Socket | None:

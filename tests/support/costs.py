@@ -11,7 +11,7 @@ from pathlib import Path
 TESTS = Path(__file__).parents[1]
 RECORD = TESTS / "costs.toml"
 COSTS = {TESTS / file: seconds for file, seconds in tomllib.loads(RECORD.read_text()).items()}
-QUICK_SECONDS = 90  # for the cheapest files together
+QUICK_SECONDS = 120  # for the cheapest files together
 PROPERTIES = "tests/properties/"  # always quick; users copy this suite, so it has no marks of ours
 SHOWN = 10
 

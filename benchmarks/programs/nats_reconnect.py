@@ -24,8 +24,11 @@ class Server(Program):
                 if line.startswith(b"PING"):
                     writer.write(b"PONG\r\n")
                 elif line.startswith(b"SUB"):
-                    self.subscribers.append(writer)
-        self.subscribers = [other for other in self.subscribers if other is not writer]
+                    # After an end of file, nats-py can repeat a SUB. The real server ignores that.
+                    subscription = writer, line.split()[-1]
+                    if subscription not in self.subscribers:
+                        self.subscribers.append(subscription)
+        self.subscribers = [each for each in self.subscribers if each[0] is not writer]
         writer.close()
 
 

@@ -45,8 +45,6 @@ BY_HISTORY = (
     "compared by its history of inputs while it holds an unreadable {} (that hides no violation,"
     " but the search ends only if the program does)"
 )
-# A proxy that drops a connection may close it in good order instead.
-ALWAYS_RESET = "a disconnect shows as a reset, never as an end of file"
 
 
 class ProgramFacts(RuntimeFacts):
@@ -91,8 +89,6 @@ class ProgramFacts(RuntimeFacts):
         # NEVER_LOST and WHOLE_INIT are assumptions about crashes. Omit them if nothing can crash.
         idle = () if may_crash else (NEVER_LOST, WHOLE_INIT)
         assumed += crash_moments(network, [name for name, _ in built])
-        if network.disconnects and network.transport == "tcp":
-            assumed += [(ALWAYS_RESET, name) for name, _ in built]
         # Add the version to each assumption about a *sealed* package, whose insides are not
         # checked. Steps leave the version out, since it may have to be read from a file.
         releases = {

@@ -237,10 +237,3 @@ def test_no_connection_is_served_while_a_timer_is_overdue():
         await echo(log)
 
     assert run({"a": Script(expiring), "b": Script(say, 5, "use")}, ["use"]).ok
-
-
-@pytest.mark.parametrize("disconnects", [0, 1])
-def test_the_verdict_assumes_that_a_disconnect_is_a_reset(disconnects):
-    nodes = {"a": Script(echo), "b": Script(say, 0, "x")}
-    result = check(Network(nodes, transport="tcp", disconnects=disconnects), deviations=0)
-    assert str(result).count("a disconnect shows as a reset") == disconnects

@@ -132,6 +132,8 @@ def test_a_break_that_the_base_fails_too_is_qualified_everywhere():
 @pytest.mark.slow
 def test_the_suggested_check_decides_a_scenario_with_too_many_states(monkeypatch):
     monkeypatch.setattr(stages, "LISTED_STATES", 2)
+    for stage in stages.LATER_STATES:
+        monkeypatch.setitem(stages.LATER_STATES, stage, 2)
     done = compare("unsent.py", "--scenarios=client-then-broker")
     assert record()["undecided"] == ["client-then-broker"]
     _, *words = done.stdout.splitlines()[-1].split()

@@ -63,7 +63,9 @@ def test_resumed_evaluation_restores_its_derived_files(tmp_path: Path) -> None:
     other = evaluate(*options, "--set", "shadow=0", "--resume", cwd=tmp_path)
     assert (other.returncode, other.stdout) == (2, "")
     again = evaluate(*options, "--resume", "--json", "-", "--figures", "drawn", cwd=tmp_path)
-    assert again.stdout == first.stdout == lines.read_text(encoding="utf-8")
+    assert again.stdout == first.stdout
+    stored = map(json.loads, lines.read_text(encoding="utf-8").splitlines())
+    assert [row | {"format": "roamcheck-result/1"} for row in stored] == records
     assert pq.read_table(tmp_path / "kept" / "runs.parquet").num_rows == 4
     assert len([*(tmp_path / "drawn").glob("*.svg")]) == 7
 

@@ -559,3 +559,34 @@ def iterate_intervals(
     patience: int,
     is_guess: bool,
 ) -> int: ...
+
+# kernels/zones.pxi
+
+type _Arc = tuple[Place, bytes, int, int]
+
+class Place:
+    row: tuple[int, ...]
+    tags: tuple[int, ...]
+    is_urgent: bool
+    arcs: list[list[_Arc] | None]
+    zones: list[Zone]
+    def __init__(
+        self, row: tuple[int, ...], tags: tuple[int, ...], guards: bytes, is_urgent: bool
+    ) -> None: ...
+
+class Zone:
+    place: Place
+    depth: int
+
+class ZoneQueue:
+    waiting: list[object]
+    stored: int
+    covered: int
+    work: int
+    depth: int
+    def __init__(
+        self, start: Place, find_arcs: Callable[[Zone, int], list[_Arc]], uses_hulls: bool
+    ) -> None: ...
+    def expand_next(self) -> None: ...
+    def edges(self, zone: Zone) -> list[tuple[_Arc, Zone]]: ...
+    def path(self, zone: Zone, guard: int = 0) -> list[tuple[Place, _Arc]]: ...

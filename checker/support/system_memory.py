@@ -71,6 +71,13 @@ def available(group: Path = CGROUP) -> float:
     return min(free(group), DEFAULT_SHARE * total(group) - resident())
 
 
+def is_used_up(limit: int | None) -> bool:
+    """Return whether a search in Python must stop, given the user's limit in bytes."""
+    if limit:
+        return free() < RESERVED_BYTES or resident() > limit
+    return available() < RESERVED_BYTES
+
+
 @cache
 def total(group: Path = CGROUP) -> float:
     """Return the least of the machine's memory and its cgroup limits, in bytes; inf if unknown."""

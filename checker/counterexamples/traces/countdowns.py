@@ -112,6 +112,18 @@ def layout_of(model: Model) -> NetworkLayout:
     return action.layout
 
 
+def exact_bounds(
+    layout: NetworkLayout, slot: Slot, value: Any, timer: str | None
+) -> tuple[str, int, int]:
+    """Return the name and the microseconds of a timer, or of a new item in a queue."""
+    name = layout.names[slot]
+    if timer is not None:
+        label = f"timer {timer!r} of {name}"
+        return label, *timer_duration(layout.timers(value)[timer], label)
+    low, high = parse_duration(layout.net.latency, "latency", is_maximum=True)
+    return "latency", low if has_minimum_delay(layout, name) else 0, high
+
+
 def without_countdowns(model: Model, state: State) -> dict[str, object]:
     """Return a state's values by name, with zeroed counters, to compare across tick lengths."""
     values: list[Any] = [*state]
@@ -151,19 +163,12 @@ class Countdowns:
         def tag(timer: str | None, _: int, latest: int) -> tuple[int, int]:
             if latest not in self.by_tag:
                 latest = FIRST_TAG + len(self.by_tag)
-                self.by_tag[latest] = Countdown(*self.bounds(slot, value, timer), event, event)
+                self.by_tag[latest] = Countdown(
+                    *exact_bounds(self.layout, slot, value, timer), event, event
+                )
             return 0, latest
 
         return recounted(value, tag)
-
-    def bounds(self, slot: Slot, value: Any, timer: str | None) -> tuple[str, int, int]:
-        """Return the name and the exact bounds of a timer, or of a new item in a queue."""
-        name = self.layout.names[slot]
-        if timer is not None:
-            label = f"timer {timer!r} of {name}"
-            return label, *timer_duration(self.layout.timers(value)[timer], label)
-        low, high = self.latency
-        return "latency", low if has_minimum_delay(self.layout, name) else 0, high
 
     def follow(self, executed: ExecutedStep | None) -> None:
         """Add an event: a step other than the tick, or None for a moment when nothing happens."""

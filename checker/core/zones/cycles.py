@@ -1,0 +1,192 @@
+"""Look for the fair cycles among zones that could violate a liveness property.
+
+Every fair execution follows a path through the zones, so a property holds if no such path violates
+it. But a cycle of zones need not be an execution, and only its replay confirms it.
+
+Fairness is that of the ticks, except for timers and messages. Of those it assumes only that time
+goes on: no item keeps its variable for ever, and some place on a cycle lets time pass.
+"""
+
+from __future__ import annotations
+
+from array import array
+from collections import defaultdict
+from collections.abc import Hashable, Iterable, Iterator
+from functools import cache
+from typing import NamedTuple
+
+from roamcheck.checker.engines.liveness.graph import split
+from roamcheck.checker.engines.liveness.lasso import distances, greedy_cycle
+from roamcheck.checker.engines.liveness.region import Edge, FairRegion
+from roamcheck.checker.engines.memoized.engine import written_slots
+from roamcheck.checker.engines.memoized.memo_tables import make_precondition
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.verdicts.verdict import NOT_QUIESCENT
+from roamcheck.model.compiler.predicates.traps import rest_step
+from roamcheck.model.interface import Property, PropertyKind, step_input
+from roamcheck.native.extension import Place
+
+from .places import WAITS, Arc, Item
+from .search import Finding, ZoneSearch
+
+type Transition = tuple[int, int, int]  # source, index into the source's arcs, and target
+
+
+class Label(NamedTuple):
+    """The fairness classes that an arc takes, and the class of the message that it loses."""
+
+    taken: set[int]
+    lost: int | None
+
+
+class ZoneCycles:
+    """The graph of a finished search, whose zones are numbered."""
+
+    def __init__(self, search: ZoneSearch) -> None:
+        self.search = search
+        self.places = search.places
+        self.steps = search.model.steps  # the last, the tick, stands for `WAITS`
+        self.zones = search.zones()
+        numbers = {zone: number for number, zone in enumerate(self.zones)}
+        self.arcs: list[list[Arc]] = []
+        self.transitions: list[Transition] = []
+        for number, zone in enumerate(self.zones):
+            check_interrupt()
+            edges = search.queue.edges(zone)
+            self.arcs.append([arc for arc, _ in edges])
+            self.transitions += [(number, k, numbers[to]) for k, (_, to) in enumerate(edges)]
+        self.lasting = [
+            each for each in self.transitions if not self.steps[self.arc(each)[3]].is_transient
+        ]
+        self.components = split(self.lasting)
+        self.classes: dict[Hashable, int] = {}
+        self.step_classes: dict[Hashable, int] = {}
+        self.inputs = [[s for s in written_slots(step) if s is not None] for step in self.steps]
+        self.owed = cache(self.obligations)
+
+    def arc(self, transition: Transition) -> Arc:
+        return self.arcs[transition[0]][transition[1]]
+
+    def refutation(self, prop: Property) -> Finding | None:
+        """Return a final place or a fair cycle where a predicate of the property is false."""
+        components = self.components
+        if prop.kind is PropertyKind.TERMINATION:
+            is_internal = self.search.model.semantics.is_internal
+            components = split([t for t in self.lasting if is_internal(self.steps[self.arc(t)[3]])])
+        else:
+            for number, zone in enumerate(self.zones):
+                if self.is_final(number) and (violation := self.search.violation(prop, zone.place)):
+                    return Finding(self.search.queue.path(zone), violation)
+        failing = {
+            number
+            for members, _ in components
+            for number in members
+            if self.search.violation(prop, self.zones[number].place)
+        }
+        for members, inner in self.fair_parts(components, failing):
+            return self.lasso(min(members & failing, key=lambda n: self.zones[n].depth), inner)
+        return None
+
+    def is_final(self, number: int) -> bool:
+        """Return whether an execution may end in a zone."""
+        place = self.zones[number].place
+        return not place.tags and not any(self.steps[a[3]].kind.is_fair for a in self.arcs[number])
+
+    def may_be_trapped(self, prop: Property) -> bool:
+        """Return whether some state may be in a trap, from which the network cannot come to rest.
+
+        An arc without a guard can be taken at any time. So a trap has no zone from which such arcs
+        lead to rest, and it has a fair cycle.
+        """
+        waiting = make_precondition(rest_step(self.search.model))
+        assert waiting is not None
+        predecessors = defaultdict[int, list[int]](list)
+        for each in self.transitions:
+            _, _, guard, step = self.arc(each)
+            if not guard and self.steps[step].action not in prop.traps.workload:
+                predecessors[each[2]].append(each[0])
+        rows = (zone.place.row for zone in self.zones)
+        resting = (n for n, row in enumerate(rows) if not self.places.is_pruned(waiting, row))
+        stuck = {*range(len(self.zones))} - distances(resting, predecessors).keys()
+        inner = [each for each in self.lasting if each[0] in stuck and each[2] in stuck]
+        return any(self.fair_parts(split(inner), stuck))
+
+    # ---- fairness --------------------------------------------------------------------------------
+
+    def fair_parts(
+        self, components: Iterable[tuple[frozenset[int], list[Transition]]], wanted: set[int]
+    ) -> Iterator[tuple[frozenset[int], list[Transition]]]:
+        """Yield the greatest parts of the components that have a fair cycle and a wanted zone."""
+        candidates = [*components][::-1]
+        while candidates:
+            check_interrupt()
+            members, inner = candidates.pop()
+            if members.isdisjoint(wanted):
+                continue
+            labels = [*map(self.label, inner)]
+            taken = set[int]().union(*(label.taken for label in labels))
+            if frozenset.intersection(*map(self.owed, members)) <= taken:
+                pairs = zip(inner, labels, strict=True)
+                kept = [each for each, (_, lost) in pairs if lost is None or lost in taken]
+                if len(kept) == len(inner):
+                    yield members, inner
+                else:
+                    candidates += split(kept)
+
+    def obligations(self, number: int) -> frozenset[int]:
+        """Return the fairness classes of which a cycle cannot owe one in each of its zones."""
+        place = self.zones[number].place
+        owed = {*map(self.item_class, self.leading_items(place))}
+        if place.is_urgent:
+            owed.add(self.numbered("time passes"))  # no arc takes it
+        for _, _, guard, index in self.arcs[number]:
+            step = self.steps[index]
+            if not guard and step.kind.is_fair and step.serves not in self.places.tagged:
+                owed.add(self.step_class(place, guard, index))
+        return frozenset(owed)
+
+    def label(self, transition: Transition) -> Label:
+        place = self.zones[transition[0]].place
+        _, shape, guard, index = self.arc(transition)
+        kept = {place.tags[old - 1] for old in array("q", shape)[::3] if old}
+        taken = {
+            self.item_class(item) for item in self.leading_items(place) if item.tag not in kept
+        }
+        step = self.steps[index]
+        if index != WAITS and step.kind.is_fair:
+            taken.add(self.step_class(place, guard, index))
+        return Label(taken, self.step_class(place, guard, index) if step.is_fair_loss else None)
+
+    def leading_items(self, place: Place) -> Iterator[Item]:
+        """Yield the timers that count down, and of such messages the first on each channel."""
+        for part in self.places.parts(place.row):
+            yield from part.items[:1] if part.items and part.items[0].timer is None else part.items
+
+    def item_class(self, item: Item) -> int:
+        return self.numbered((item.slot, item.timer))
+
+    def step_class(self, place: Place, guard: int, index: int) -> int:
+        step = self.steps[index]
+        row = self.places.source(place, guard)
+        key = index, *[row[slot] for slot in self.inputs[index]]
+        if key not in self.step_classes:
+            classify = step.fairness_class or (lambda _: index)
+            self.step_classes[key] = self.numbered(
+                classify(step_input(step, self.places.state(row)))
+            )
+        return self.step_classes[key]
+
+    def numbered(self, key: Hashable) -> int:
+        return self.classes.setdefault(key, len(self.classes))
+
+    def lasso(self, start: int, inner: list[Transition]) -> Finding:
+        """Return a path to the zone `start`, and a fair cycle through it along `inner`."""
+        edges = defaultdict[int, list[Edge]](list)
+        for k, each in enumerate(inner):
+            taken, lost = self.label(each)
+            # An `Edge` takes one class, so an arc becomes several.
+            edges[each[0]] += [Edge(k, each[2], number, lost) for number in (*taken, None)]
+        region = FairRegion([], edges.__getitem__, self.owed)
+        cycle = [inner[edge.step] for edge in greedy_cycle(region, start)]
+        arcs = [(self.zones[each[0]].place, self.arc(each)) for each in cycle]
+        return Finding(self.search.queue.path(self.zones[start]), NOT_QUIESCENT, arcs)

@@ -70,4 +70,6 @@ def test_a_late_turn_with_too_high_a_number_would_mislead_the_home():
 
 @pytest.mark.slow  # in CI, test_transfer.py proves them through the command
 def test_z3_proves_that_each_message_in_flight_can_arrive_late():
-    assert {decide(each) for each in theorems.late_frames_are_covered()} == {z3.unsat}
+    answers = [decide(each) for each in theorems.late_frames_are_covered()]
+    assert answers
+    assert answers == [z3.unsat] * len(answers)

@@ -163,7 +163,7 @@ def without_leaders(value):
 # ---- runs with real numbers, and a normal form that shares no code with the product's ------------
 
 RECORDS = ("owed", "received", "published", "has", "unwanted")
-RECORDS += ("owed_since_rest", "barred_since_rest")
+RECORDS += ("owed_since_rest", "barred_since_rest", "link_seen")
 
 
 def mapped(value, change, field=""):
@@ -214,14 +214,14 @@ def by_hand(slots):
 
 
 def with_least_frames(slots):
-    if not hasattr(slots["s1"], "line"):
+    if slots["s1"].link_end is None:
         return slots
     lines = {}
     for name, node in slots.items():
         if isinstance(node, Broker):
             lines |= {(name, z): node.line(z) for z in (*node.neighbours, *node.subscribers)}
         elif isinstance(node, Subscriber | Publisher) and node.attached:
-            lines[name, node.broker] = node.line
+            lines[name, node.broker] = node.link_end
 
     def direction(channel, message):
         return channel if isinstance(message, Frame) else channel[::-1]
@@ -247,9 +247,9 @@ def with_least_frames(slots):
     for name, node in slots.items():
         own = sorted((z, line) for (me, z), line in lines.items() if me == name)
         if isinstance(node, Broker):
-            slots[name] = replace(node, lines=tuple(row for row in own if row[1] != Line()))
+            slots[name] = node.with_lines(tuple(row for row in own if row[1] != Line()))
         elif own:
-            slots[name] = replace(node, line=own[0][1])
+            slots[name] = replace(node, link_end=own[0][1])
     return slots
 
 

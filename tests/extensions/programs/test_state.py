@@ -2,6 +2,7 @@
 
 import asyncio
 import zlib
+from contextvars import ContextVar
 from copy import copy
 from pathlib import Path
 
@@ -110,3 +111,25 @@ def test_that_audit_notices_a_reader_that_omits_state(monkeypatch):
     network = Network({"packer": Packer()}, always=[has_one_stream])
     pairs = reactions_by_two_histories(monkeypatch, network)
     assert any(first != second for first, second in pairs)
+
+
+def test_a_state_does_not_depend_on_the_callers_context_or_debug_mode(monkeypatch):
+    def digests():
+        found = set()
+        intern = LocalStateTable.intern
+
+        def recording_intern(*arguments):
+            state = intern(*arguments)
+            found.add(state.digest)
+            return state
+
+        with monkeypatch.context() as patch:
+            patch.setattr(LocalStateTable, "intern", recording_intern)
+            check(Network({"packer": Packer()}, crashes={"packer": 1}, always=[has_one_stream]))
+        return found
+
+    expected = digests()
+    with ContextVar("request").set("the caller's"):
+        assert digests() == expected
+    monkeypatch.setenv("PYTHONASYNCIODEBUG", "1")
+    assert digests() == expected

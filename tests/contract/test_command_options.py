@@ -391,6 +391,8 @@ def test_conflicting_cli_options_are_refused(stored, line, option):
         (f"check MODEL --mutant {MUTANT}", "--traces out"),
         (f"check {ENUMERATE} --overlay heartbeat --protocol none", "--events 2"),
         ("check MODEL --json -", "--verbose"),
+        ("prove mft-pubsub-r --mutant mftr-3-l38-claims", "--traces out"),
+        ("prove simple-routing", "--traces out"),
         ("check MODEL --json -", "--pages"),
         ("check MODEL", "--yes"),
         ("check --brokers 2", "--unordered"),

@@ -18,6 +18,7 @@ from support.commands import roamcheck
 
 ROOT = Path(__file__).parents[2]
 WITHOUT_POSIX = """
+import asyncio  # it calls os.sysconf if sockets have sendmsg, which cannot be deleted
 import os, signal, sys
 for name in "confstr confstr_names fork register_at_fork getuid sysconf waitid O_TMPFILE".split():
     vars(os).pop(name, None)
@@ -99,7 +100,7 @@ class TestCommands:
         trace = pattern if windows.IS_WINDOWS else next(folder.glob(pattern))
         run(0, "roamcheck", "replay", trace, "--protocol", "mine.py", "--open")
         assert any(folder.glob("roamcheck-traces/*.html"))
-        assert "no-routing-loop" in run(1, "pytest", "-p", "no:anyio", "test_mine.py")
+        assert "no-routing-loop" in run(1, "pytest", "test_mine.py")
 
     @pytest.mark.slow
     def test_a_sweep_is_reported(self, run, folder):

@@ -251,9 +251,11 @@ cdef class ZoneQueue:
         return False
 
     def edges(self, Zone zone):
-        """Return each arc that a zone can take, with the zone it leads to. The search has ended."""
+        """Return each arc that a zone can take, with the zone it leads to. [] if it is queued."""
         cdef Place place = zone.place
         cdef i64 guard
+        if zone.is_queued:
+            return []
         return [
             (arc, self.cover(arc[0], successor(matrix, place.n, arc)))
             for guard in range(len(place.arcs))

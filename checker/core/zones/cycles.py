@@ -21,7 +21,6 @@ from roamcheck.checker.engines.liveness.region import Edge, FairRegion
 from roamcheck.checker.engines.memoized.engine import written_slots
 from roamcheck.checker.engines.memoized.memo_tables import make_precondition
 from roamcheck.checker.support.interrupts import check_interrupt
-from roamcheck.checker.verdicts.verdict import NOT_QUIESCENT
 from roamcheck.model.compiler.predicates.traps import rest_step
 from roamcheck.model.interface import Property, PropertyKind, step_input
 from roamcheck.native.extension import Place
@@ -40,7 +39,7 @@ class Label(NamedTuple):
 
 
 class ZoneCycles:
-    """The graph of a finished search, whose zones are numbered."""
+    """The graph of the zones that a search has expanded. They are numbered."""
 
     def __init__(self, search: ZoneSearch) -> None:
         self.search = search
@@ -90,7 +89,9 @@ class ZoneCycles:
     def is_final(self, number: int) -> bool:
         """Return whether an execution may end in a zone."""
         place = self.zones[number].place
-        return not place.tags and not any(self.steps[a[3]].kind.is_fair for a in self.arcs[number])
+        if place.tags or (arcs := place.arcs[0]) is None:
+            return False
+        return not any(self.steps[arc[3]].kind.is_fair for arc in arcs)
 
     def may_be_trapped(self, prop: Property) -> bool:
         """Return whether some state may be in a trap, from which the network cannot come to rest.
@@ -189,4 +190,4 @@ class ZoneCycles:
         region = FairRegion([], edges.__getitem__, self.owed)
         cycle = [inner[edge.step] for edge in greedy_cycle(region, start)]
         arcs = [(self.zones[each[0]].place, self.arc(each)) for each in cycle]
-        return Finding(self.search.queue.path(self.zones[start]), NOT_QUIESCENT, arcs)
+        return Finding(self.search.queue.path(self.zones[start]), arcs)

@@ -8,13 +8,15 @@ taken only where the model needs one, to make the deferred items overdue.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Any
 
 from roamcheck.checker.counterexamples.traces.countdowns import without_countdowns
-from roamcheck.checker.verdicts.verdict import Counterexample, StepFailed
+from roamcheck.checker.verdicts.verdict import Counterexample, StepFailed, nontermination
 from roamcheck.model.compiler.steps import action_of
 from roamcheck.model.interface import Disabled, State, Step, failed_constraint, fire, step_input
 from roamcheck.native.extension import Place
 from roamcheck.nodes.errors import HandlerError, ReplayMismatch
+from roamcheck.nodes.violation import Violation
 
 from .places import WAITS
 from .search import Finding, Path, Raised, ZoneSearch
@@ -73,26 +75,28 @@ class Walk:
             self.state = after
 
 
-def timer_of(step: Step, state: State) -> object:
-    """Return the fairness class of a timeout, which names its timer; None for any other step."""
-    is_timeout = step.action == "timeout" and step.serves is not None
-    return (
-        step.fairness_class(step_input(step, state)) if is_timeout and step.fairness_class else None
-    )
+def timer_of(step: Step, state: State) -> str | None:
+    """Return the timer that a step fires, if it is a timeout."""
+    if step.action != "timeout" or step.serves is None or step.fairness_class is None:
+        return None
+    fairness_class: Any = step.fairness_class(step_input(step, state))
+    return str(fairness_class[-1])
 
 
 def counterexample(search: ZoneSearch, finding: Finding, ends_at_rest: bool) -> Counterexample:
     """Return the steps of a finding. Raises ReplayMismatch."""
     walk = Walk(search, finding.path)
-    loop = None
-    if finding.cycle is not None or ends_at_rest:
-        walk.tick()
-    if finding.cycle is not None:
-        # After a tick, all counters are 0. So the cycle closes, and it is fair to time.
-        loop = len(walk.steps)
-        walk.follow(finding.cycle)
-        walk.tick()
-    return Counterexample(walk.initial, tuple(walk.steps), loop, finding.violation)
+    if isinstance(finding.end, Violation):
+        if ends_at_rest:
+            walk.tick()
+        return Counterexample(walk.initial, tuple(walk.steps), None, finding.end)
+    # After a tick, all counters are 0. So the cycle closes, and it is fair to time.
+    walk.tick()
+    loop = len(walk.steps)
+    walk.follow(finding.end)
+    walk.tick()
+    violation = nontermination(search.model.steps[index] for index in walk.steps[loop:])
+    return Counterexample(walk.initial, tuple(walk.steps), loop, violation)
 
 
 def failure(search: ZoneSearch, raised: Raised) -> StepFailed:

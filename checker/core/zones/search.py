@@ -18,11 +18,10 @@ type Path = list[tuple[Place, Arc]]  # each arc with the place that it leaves
 
 
 class Finding(NamedTuple):
-    """A path to a violation or a goal. If there is a `cycle`, it follows for ever."""
+    """A path to a violation or a goal, or to a cycle that follows it for ever."""
 
     path: Path
-    violation: Violation
-    cycle: Path | None = None
+    end: Violation | Path
 
 
 class Raised(Exception):

@@ -45,13 +45,14 @@ from . import paths
 from .coverage import left_to_ticks, suits_zones
 from .cycles import ZoneCycles
 from .places import NeedsDeadlines, Unsupported
-from .search import Path, Raised, ZoneSearch
+from .search import Raised, ZoneSearch
 
 WORK_PER_STATE = (
     2_000  # comparisons of zones for each state of the limit, since hulls grow in place
 )
 FEW_ZONES = 5_000  # a search is not cut short before this many zones, though it could be
 LEFT_OPEN = Unknown("zones have not decided this")
+DECIDED = "the first trace has decided the check"
 NEVER_AT_REST = CodedWarning(Code.UNFINISHED_SEARCH, "no state is quiescent")
 
 type Gaps = set[CodedWarning | Unreached]  # what a search has to say besides its verdicts
@@ -83,7 +84,7 @@ class ZoneStage(NetworkCheck):
         try:
             with gc_disabled(), defer_interrupts():
                 stopped = self.run_until_stopped(search, progress)
-                doubted = {} if search.queue.waiting else self.seek_cycles(search)
+                doubted = set() if stopped else self.seek_cycles(search)
         except NeedsDeadlines:
             self.counts_to_deadlines = True
             return self.search(model, progress, context)
@@ -92,14 +93,13 @@ class ZoneStage(NetworkCheck):
         except Raised as raised:
             found = self.concluded(search, skipped, False)
             with suppress(ReplayMismatch):
-                if self.can_confirm(None):
-                    return replace(found, failed=paths.failure(search, raised))
+                return replace(found, failed=paths.failure(search, raised))
             return found
         found = self.concluded(search, {*skipped, *doubted}, not search.queue.waiting)
-        return replace(found, stopped=stopped)
+        return replace(found, stopped=None if stopped == DECIDED else stopped)
 
     def run_until_stopped(self, search: ZoneSearch, observe: Observer | None) -> str | None:
-        """Expand zones until none is left, or a limit or an answer is reached. Raises Raised."""
+        """Expand zones up to the limit of states. Return why it has stopped sooner, if it has."""
         queue, model = search.queue, search.model
         limit = self.options.max_states or inf
         is_first = stops_at_first(self.builder, model, self.options)
@@ -107,7 +107,7 @@ class ZoneStage(NetworkCheck):
         while queue.waiting and queue.stored <= limit and queue.work <= WORK_PER_STATE * limit:
             queue.expand_next()
             if is_first and search.findings and is_outcome_decided(model, search.findings):
-                break
+                return DECIDED
             if queue.stored >= next_review:
                 next_review += next_review // 2
                 if self.is_answered(search):
@@ -155,7 +155,7 @@ class ZoneStage(NetworkCheck):
             try:
                 if finding := cycles.refutation(prop):
                     search.findings[prop.name] = finding
-                elif prop.traps is not None and cycles.may_be_trapped(prop):
+                elif prop.traps and not search.queue.waiting and cycles.may_be_trapped(prop):
                     doubted.add(prop.name)
             except MemoryError, RebuildModel:
                 raise
@@ -177,20 +177,13 @@ class ZoneStage(NetworkCheck):
             self.builder.recorder.watches.clear()  # a replay also tries the timers that are not due
         traces = {}
         for prop in model.properties:
-            if (finding := search.findings.get(prop.name)) and self.can_confirm(finding.cycle):
+            if finding := search.findings.get(prop.name):
                 with suppress(ReplayMismatch):
                     at_rest = prop.kind not in PER_STATE_KINDS
                     traces[prop.name] = paths.counterexample(search, finding, at_rest)
         decided = decide_verdicts(model, traces, counts, False, None, NO_DEPTH, NETWORK_KINDS)
         verdicts = verdicts | {name: decided[name] for name in traces}
         return replace(found, verdicts=verdicts, not_shortest=frozenset({*verdicts, NO_EXCEPTION}))
-
-    def can_confirm(self, cycle: Path | None) -> bool:
-        """Return whether a path is real if it replays.
-
-        The solver does not know that rest waits until the deferred messages are overdue.
-        """
-        return not self.counts_to_deadlines or not (self.uses_hulls or cycle)
 
     def audit(self, result: Result, context: SearchContext) -> Result:
         """Audit on a model with real times, since the stage's own allows impossible orders."""

@@ -15,6 +15,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Protocol
 
 from roamcheck.model.compiler.branching import NodeAction
+from roamcheck.model.compiler.budget import AT_REST
 from roamcheck.model.compiler.channels import Timed
 from roamcheck.model.compiler.durations import parse_duration, timer_duration
 from roamcheck.model.compiler.faults.time import countdowns, has_minimum_delay
@@ -67,6 +68,7 @@ class Countdown:
     start: int  # the event that started it
     end: int  # the last event that begins while the item exists
     uses: list[int] = field(default_factory=list)  # the events that need `low` to have passed
+    outwaits: list[int] = field(default_factory=list)  # the events that need `high` to have passed
 
 
 def recounted(value: Any, recount: Recount) -> Any:
@@ -188,6 +190,9 @@ class Countdowns:
         step = executed.step
         state: list[Any] = [*self.states[-1]]
         used: list[int] = []
+        if step.constraints:
+            used = self.wait_for_rest(step)
+            step = replace(step, constraints=())
         narrowed = footprint_in_state(self.model, step, executed.before)
         assert not isinstance(narrowed, Disabled)
         if isinstance(narrowed.message, Timed):
@@ -205,6 +210,22 @@ class Countdowns:
         elif step.serves in self.slots:
             used = self.head(step, state[step.serves])
         return used, self.states[-1] if executed.error else self.fired(step, state)
+
+    def wait_for_rest(self, step: Step) -> list[int]:
+        """Record that a step at rest needs each deferred message to be overdue.
+
+        Return the tags of the deferred timers, which `on_rest` needs to be ready.
+        """
+        ready = []
+        for slot in self.slots:
+            value = self.states[-1][slot]
+            if not isinstance(value, NodeState):
+                for tag in tags_in(value):
+                    self.by_tag[tag].outwaits.append(len(self.states))
+            elif AT_REST in step.arguments:
+                background = self.layout.net.background
+                ready += [tag for name, _, tag in value.clocks if name not in background]
+        return ready
 
     def fired(self, step: Step, state: list[Any]) -> State:
         after = fire(self.model, step, ExactTuple(state))

@@ -7,6 +7,7 @@ ticks are dropped, and each event gets a time. The times must respect the exact 
 * An item happens only after its minimum delay.
 * An item happens within its maximum delay, unless it is held back, as by a partition. If it is
   overdue on release, it happens at once.
+* A step that waits for rest happens only once each deferred message is overdue.
 * If the execution ends in a cycle, its times repeat with a positive period.
 
 Each rule bounds the difference of two times. But the solver must guess whether a released item was
@@ -190,6 +191,8 @@ class Problem:
         for tag, countdown in by_tag.items():
             for event in countdown.uses:
                 yield self.at_least(countdown.start, event, countdown.low, tag)
+            for event in countdown.outwaits:
+                yield self.at_least(countdown.start, event, countdown.high, tag)
         for deadline in self.deadlines():
             tag, first, last = deadline
             countdown = by_tag[tag]

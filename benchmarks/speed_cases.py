@@ -112,6 +112,14 @@ CASES: dict[str, Case | Sampling] = {
         "examples/two_phase_commit.py", "workers=8", 1_745_408, Twin("two_phase_commit.pml")
     ),
     "timed": Case("benchmarks/models/fischer.py", "", 1_280_646),
+    "timed-lease": Case(
+        "benchmarks/models/lease.py",
+        "",
+        691_435,
+        Twin("lease.pml", "-DSECOND=20"),
+        max_reduced_states=292,
+    ),
+    "timed-backoff": Case("benchmarks/models/backoff.py", "", 660),  # zones; ticks do not finish
     "raft-at-last": raft_liveness("eventually_always", is_slow=True),
     "raft-leads-to": raft_liveness("leads_to"),
     "routing-at-last": Case(

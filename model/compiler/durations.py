@@ -6,11 +6,15 @@ from contextlib import suppress
 from numbers import Number
 from typing import Any
 
-from roamcheck.model.interface import Model
+from roamcheck.model.interface import Model, Step
 from roamcheck.nodes.errors import ModelError
 
 MICROSECONDS = 1_000_000  # in a second
 WAIT = "time passes"  # the action that advances a clock which all nodes share
+# A tick that exceeds every duration, so that events may come in any order. Zones keep the times of
+# such a model apart from its states (`checker/core/zones/`).
+ENDLESS_TICK = 10**17
+ENDLESS = "any"  # its length, as traces show it
 UNITS = ((MICROSECONDS, "s"), (1_000, "ms"), (1, "µs"))
 
 
@@ -95,5 +99,10 @@ def model_tick(model: Model) -> int | None:
     # In a timed model the last step is the tick.
     if model.steps and model.steps[-1].action == WAIT:
         return 1
-    seconds = dict(model.steps[-1].arguments).get("seconds") if model.steps else None
-    return None if seconds is None else round(float(seconds) * MICROSECONDS)
+    return (model.steps and round(tick_seconds(model.steps[-1]) * MICROSECONDS)) or None
+
+
+def tick_seconds(step: Step) -> float:
+    """Return the seconds that a fixed-length tick takes, and 0 for any other step."""
+    seconds = dict(step.arguments).get("seconds", 0) if step.action == "tick" else 0
+    return ENDLESS_TICK / MICROSECONDS if seconds == ENDLESS else float(seconds)

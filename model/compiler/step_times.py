@@ -10,14 +10,9 @@ from roamcheck.model.interface import Model, State, Step, fire
 from roamcheck.nodes.interface import NodeState
 
 from .budget import RENEW
-from .durations import MICROSECONDS, WAIT
+from .durations import MICROSECONDS, WAIT, tick_seconds
 
 UNTIMED_ACTIONS = ("notice", "return")  # these steps process work that has no deadline
-
-
-def tick_seconds(step: Step) -> float:
-    """Return the seconds that a fixed-length tick takes, and 0 for any other step."""
-    return float(dict(step.arguments).get("seconds", 0)) if step.action == "tick" else 0
 
 
 def seconds_taken(step: Step, before: State) -> float:

@@ -5,7 +5,7 @@ The stages come in this order, and the check ends as soon as nothing is left to 
 1. Ticks, up to `TRIAL_STATES`. They alone find shortest traces, and support every feature.
 2. Hulls, which prove most properties that hold.
 3. Exact zones, which confirm what the hulls have reached, and settle what they have not.
-4. Ticks again, up to the check's own limit.
+4. Ticks again, up to the check's own limit. If all durations are short, this comes second.
 """
 
 from __future__ import annotations
@@ -20,9 +20,11 @@ from roamcheck.checker.core.dispatch import TABLED
 from roamcheck.checker.core.results.assembly import stopped_by
 from roamcheck.checker.core.results.early import EarlyViolation
 from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.support.system_memory import MemoryLimitTooLow
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.stats import ANSWERED_EARLY
 from roamcheck.checker.verdicts.verdict import NEVER_QUIESCENT, Mistimed
+from roamcheck.model.compiler.faults.time import Time
 from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL
 
@@ -32,6 +34,8 @@ if TYPE_CHECKING:
     from roamcheck.model.compiler.faults.ticks import Scale
 
 TRIAL_STATES = 20_000
+# If no duration has more ticks, zones save few states, and each costs a hundred times as much.
+FEW_TICKS = 10
 
 
 class TimedCheck(NetworkCheck):
@@ -67,15 +71,33 @@ class TimedCheck(NetworkCheck):
         is_short = self.is_cut or result.stats.depth == options.max_depth
         if not (is_short or is_mistimed) or is_final:
             return result
-        from .joining import with_zones  # few checks get this far
+        from .joining import filled, with_zones  # few checks get this far
 
+        ticks = None if is_short else result  # the last result of ticks, once there is one
         try:
-            result, is_confirmed = with_zones(self, result, self.is_final)
+            if ticks is None and self.has_few_ticks():
+                ticks = result = self.with_ticks(result)
+            is_confirmed = True
+            if not self.is_final(result):
+                result, is_confirmed = with_zones(self, result, self.is_final)
+            if not (is_confirmed and self.is_final(result)):
+                zones, result = (
+                    result,
+                    filled(self.with_ticks(result) if ticks is None else ticks, result),
+                )
+                if zones.stats.complete and not result.stats.complete:
+                    # Only a complete search can warn that what it has proved is vacuous.
+                    warnings = dict.fromkeys((*result.warnings, *zones.warnings))
+                    result = replace(result, warnings=tuple(warnings))
         except KeyboardInterrupt as cause:
-            return stopped_by(result, cause)
-        if is_short and not (is_confirmed and self.is_final(result)):
-            result = self.with_ticks(result)
+            result = stopped_by(result, cause)
         return replace(result, stats=replace(result.stats, seconds=monotonic() - began))
+
+    def has_few_ticks(self) -> bool:
+        """Return whether the exact durations are so short that ticks will probably be quicker."""
+        faults = self.builder.compiler.faults if self.builder.compiler else ()
+        most = max(fault.most_ticks for fault in faults if isinstance(fault, Time))
+        return most <= FEW_TICKS and not self.builder.system.learned.is_widened
 
     def end_trial(self) -> None:
         self.is_trial, self.options = False, self.untried_options
@@ -113,10 +135,6 @@ class TimedCheck(NetworkCheck):
             if self.announcer is not None and known[name].failed:
                 self.announcer.add(EarlyViolation(name, trace, known.stats.states))
         try:
-            result = super().run()
-        except KeyboardInterrupt as cause:
-            return stopped_by(known, cause)
-        if result.stats.complete or not known.stats.complete:
-            return result
-        # Only a complete search can warn that what it has proved is vacuous.
-        return replace(result, warnings=tuple(dict.fromkeys((*result.warnings, *known.warnings))))
+            return super().run()
+        except MemoryLimitTooLow:  # Python keeps the memory that zones have used
+            return known

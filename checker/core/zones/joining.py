@@ -17,7 +17,8 @@ from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.verdict import ZONES
-from roamcheck.model.compiler.faults.ticks import ENDLESS_TICK, without_widening
+from roamcheck.model.compiler.durations import ENDLESS_TICK
+from roamcheck.model.compiler.faults.ticks import without_widening
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.learned import Learned
 

@@ -36,7 +36,7 @@ from roamcheck.checker.engines.memoized.memo_tables import (
     make_precondition,
 )
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
-from roamcheck.model.compiler.faults.ticks import ENDLESS_TICK
+from roamcheck.model.compiler.durations import ENDLESS_TICK
 from roamcheck.model.interface import Model, Slot, Step
 from roamcheck.native.extension import Place
 from roamcheck.nodes.interface import MarkedState

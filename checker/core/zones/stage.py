@@ -18,7 +18,7 @@ from roamcheck.checker.engines.context import SearchContext
 from roamcheck.checker.engines.reference import PER_STATE_KINDS, PROGRESS_INTERVAL
 from roamcheck.checker.support.collector import gc_disabled
 from roamcheck.checker.support.interrupts import check_interrupt, defer_interrupts
-from roamcheck.checker.support.system_memory import OUT_OF_MEMORY, is_used_up
+from roamcheck.checker.support.system_memory import OUT_OF_MEMORY, is_used_up, limit_used_up
 from roamcheck.checker.support.time_limit import never_forced
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.stats import ANSWERED_EARLY
@@ -115,8 +115,8 @@ class ZoneStage(NetworkCheck):
             if (now := monotonic()) >= next_report:
                 next_report = now + PROGRESS_INTERVAL
                 check_interrupt()
-                if is_used_up(self.options.max_memory):
-                    return OUT_OF_MEMORY
+                if is_used_up(most := self.options.max_memory):
+                    return limit_used_up(most) if most else OUT_OF_MEMORY
                 if observe is not None:
                     seconds = now - self.began
                     fired = sum(search.fired)

@@ -14,12 +14,13 @@ smaller graphs from scratch.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import count
 from random import Random
 from typing import NamedTuple
 
-from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.warnings import IDLE, hop_claims, is_idle, is_lone_program
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.executions.monitor import INVARIANTS
@@ -36,7 +37,7 @@ from roamcheck.checker.support.options import DEFAULT_RUN_LENGTH, SamplingOption
 from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.checker.verdicts.verdict import Reachable, Violated
 from roamcheck.model.network import ALL
-from roamcheck.nodes.errors import ModelError, ReplayMismatch, UsageError
+from roamcheck.nodes.errors import ModelError, ReplayMismatch, RoamcheckError, UsageError
 from roamcheck.nodes.values.set_order import AgreeingOrders
 from roamcheck.nodes.violation import Violation
 from roamcheck.nodes.warning_codes import CodedWarning
@@ -47,6 +48,7 @@ from .runs import Doubt, Exercise, FastRun
 NODES_PER_SEARCH = 24  # divided by the graph's size, this gives the runs of one search
 SEARCHED_MOVES = 10  # with more moves, few steps are memoized, so a search makes fewer runs
 STEPS_PER_NODE = 40  # a run's steps per node: enough for a few rounds of timers
+SEEDS_PER_MODEL = 1024  # a kept model is then compiled again, which frees its memoized calls
 SHRINKING_TRIES = 32  # forward runs on each smaller graph
 SEARCH_BUDGET = 25_000  # the steps that shrinking may spend
 COMPILE_COST = 8  # the steps charged for compiling a graph, per pair of nodes
@@ -104,7 +106,7 @@ def search_graph(hunt: NetworkHunt, graph: Graph, seed: int, tries: int = 1) -> 
     origin = SearchOrigin(seed, tries, hunt.selected)
     runs = HuntHooks.of(system.runtime).forward_runs(system, hunt.strategy, hunt.max_steps)
     if runs is None or (report := runs.run(seed, tries)) is None:
-        return sampled_run(hunt, system, graph, origin)
+        return sampled_run(hunt, system.builder(), graph, origin)
     failures = [Failure(name, Violation(text)) for name, text in report.failures.items()]
     failures += [Failure(name, Violation(name), is_suspected=True) for name in report.suspected]
     return SearchedRun(
@@ -126,12 +128,13 @@ def search_graph(hunt: NetworkHunt, graph: Graph, seed: int, tries: int = 1) -> 
 
 
 def sampled_run(
-    hunt: NetworkHunt, system: NetworkSystem, graph: Graph, origin: SearchOrigin
+    hunt: NetworkHunt, builder: NetworkBuilder, graph: Graph, origin: SearchOrigin
 ) -> SearchedRun:
     """Make a few short random runs on a compiled graph, and return their outcome.
 
     Only invariants count as checked, since the runs may be unfair to a link.
     """
+    system = builder.system
     examples = NODES_PER_SEARCH // len(graph)
     if SEARCHED_MOVES < system.network.at_most < ALL:
         examples = int(examples * SEARCHED_MOVES / system.network.at_most)
@@ -145,7 +148,6 @@ def sampled_run(
         first=True,
         deviates=False,
     )
-    builder = system.builder()
     # Do not shrink yet: the hunt must report a failure at once, and only the final trace is shown.
     result = search_system(system, replace(options, shrinks=False), builder=builder)
     has_failed = any(result[name].failed for name in result)
@@ -173,9 +175,44 @@ def sampled_run(
     )
 
 
-def with_search(hunt: NetworkHunt, run: FastRun, seed: int) -> SearchedRun:
+class ExtraSearches:
+    """Makes the extra searches of a hunt's plain nodes, and keeps the latest compiled model.
+
+    Compiling a small graph costs as much as searching it, and a model's own network is the same
+    for every seed. But a seed's findings must not depend on earlier seeds. So a search of the kept
+    model counts only if it is uneventful. Otherwise it is repeated on a new model.
+    """
+
+    def __init__(self, hunt: NetworkHunt) -> None:
+        self.hunt = hunt
+        self.kept: tuple[Graph, int, NetworkBuilder] | None = None  # the int is a block of seeds
+
+    def search(self, graph: Graph, seed: int) -> SearchedRun:
+        kept, self.kept = self.kept, None
+        if kept is not None and kept[:2] == (graph, seed // SEEDS_PER_MODEL):
+            with suppress(RoamcheckError):
+                run = self.search_and_keep(kept[2], graph, seed)
+                if self.kept is not None:
+                    return run
+        return self.search_and_keep(system_for(self.hunt, graph).builder(), graph, seed)
+
+    def search_and_keep(self, builder: NetworkBuilder, graph: Graph, seed: int) -> SearchedRun:
+        """Search the builder's model, and keep it if the search has reported and learned nothing.
+
+        What a search learns changes the model, and thus the runs of later seeds.
+        """
+        builder.keeps_model = True
+        learned = builder.system.learned
+        run = sampled_run(self.hunt, builder, graph, SearchOrigin(seed, 1, self.hunt.selected))
+        has_report = run.failures or run.warnings or not all(run.claims.values())
+        if not has_report and builder.system.learned == learned:
+            self.kept = graph, seed // SEEDS_PER_MODEL, builder
+        return run
+
+
+def with_search(searches: ExtraSearches, run: FastRun, seed: int) -> SearchedRun:
     """Search the graph of a passed `run`, and return both outcomes combined."""
-    searched = search_graph(hunt, run.graph, seed)
+    searched = searches.search(run.graph, seed)
     return replace(
         searched,
         transitions=run.length + searched.length,

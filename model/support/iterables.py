@@ -25,9 +25,10 @@ def materialize(value: Any, where: str, depth: int = 1) -> Any:
     callables, which are moves or properties. A set is sorted if `depth` is above 1. `where` names
     the argument in errors.
     """
-    if not depth or isinstance(value, str | Mapping) or not isinstance(value, Iterable):
+    # Most keywords keep their default, and a hunt makes several networks for each run.
+    if not depth or value is None or (type(value) is tuple and not value):
         return value
-    if callable(value):
+    if isinstance(value, str | Mapping) or not isinstance(value, Iterable) or callable(value):
         return value
     if isinstance(value, set | frozenset):  # traces need the same order under every hash seed
         return (

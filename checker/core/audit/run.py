@@ -8,12 +8,13 @@ from __future__ import annotations
 from contextlib import nullcontext
 from dataclasses import replace
 from functools import cache
+from hashlib import sha256
 from math import isqrt
 from random import Random
 
 from roamcheck.checker.core.live.executor import Executor
 from roamcheck.checker.core.networks.builder import NetworkBuilder
-from roamcheck.checker.core.results.result import Result
+from roamcheck.checker.core.results.result import Result, is_hypothesis_example
 from roamcheck.checker.core.system import ModelBuilder
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.engines.memoized.memo_tables import MemoTables
@@ -30,6 +31,10 @@ from .network_lockstep import lockstep_of
 PREDICATES_PER_STEP = 50  # this many evaluations of predicates cost as much as a step
 MIN_STEPS = 40  # even after a tiny search, which may be tiny because it wrongly merged states
 DISAGREES = "the audit disagrees with the search"
+# The audits that have agreed in a Hypothesis test, by `repetition_key`. A third of a test's
+# examples may repeat an earlier scenario. Each entry takes about 200 bytes.
+AGREED: dict[bytes | None, Audit] = {}
+MAX_REMEMBERED_TRANSITIONS = 20_000  # a larger search outlasts its audit, and is costly to hash
 
 
 def default_budget(stats: Stats, model: Model, base_steps: int) -> int:
@@ -53,6 +58,9 @@ def audited(
     in this process. A `budget` of None selects the default.
     """
     builder.verify()  # a search that has to be repeated needs no audit
+    key = repetition_key(result, builder, search) if search and budget is None else None
+    if key in AGREED:
+        return replace(result, audit=AGREED[key])
     lockstep = None
     try:
         lockstep = make_lockstep(result, builder, search)
@@ -74,6 +82,9 @@ def audited(
         return result
     result = replace(result, audit=outcome(lockstep, found))
     if found is None:
+        if key is not None:
+            builder.verify()  # do not remember an audit in which a handler has changed a global
+            AGREED[key] = outcome(lockstep)
         return result
     # Withdraw "unreachable" too, since it is also a claim about all states.
     properties = {
@@ -81,6 +92,24 @@ def audited(
         for name, prop in result.properties.items()
     }
     return replace(result, properties=properties).doubted(DISAGREES)
+
+
+def repetition_key(result: Result, builder: ModelBuilder, search: MemoizedSearch) -> bytes | None:
+    """Return a hash of all that a scenario's audit depends on, or None if it must run anyway.
+
+    An audit has a fixed seed. So it repeats an earlier audit step for step if the code, the
+    scenario, the claims and the contents of the memo tables are the same. A user's network gets no
+    key, since live objects may have state that its sources and the tables do not show.
+    """
+    is_small = result.stats.transitions <= MAX_REMEMBERED_TRANSITIONS
+    if isinstance(builder, NetworkBuilder) or not (is_small and is_hypothesis_example()):
+        return None
+    sources = builder.system.sources()  # None if the user has patched the protocol's modules
+    predicates = (each for prop in search.model.properties for each in prop.predicates)
+    memos = [search.predicates[each].results for each in predicates]
+    tables = search.value_ids, search.channels, [*search.patches.values()], memos
+    parts = sources, builder.system.settings(), result.verdicts, result.stats.transitions, tables
+    return sha256(repr(parts).encode()).digest() if sources else None
 
 
 def outcome(lockstep: Lockstep, found: Disagreement | None = None) -> Audit:

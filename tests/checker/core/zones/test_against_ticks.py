@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from contextlib import nullcontext
 from dataclasses import replace
 from importlib.machinery import EXTENSION_SUFFIXES
 from importlib.util import module_from_spec, spec_from_file_location
@@ -126,6 +127,7 @@ def test_a_check_with_zones_has_the_verdicts_and_doubts_of_ticks(first, monkeypa
 
 
 FAULTS = {
+    "none": ("from heapq", "from heapq"),
     "time never passes": ("    if not target.is_urgent:  #", "    if False:  #"),
     "a new timer takes its least time": (
         "origin[i].high - origin[j].low",
@@ -161,5 +163,5 @@ def test_the_comparison_catches_a_fault_in_the_kernel(fault, tmp_path, monkeypat
     spec.loader.exec_module(faulty := module_from_spec(spec))
     monkeypatch.setattr(places, "Place", faulty.Place)
     monkeypatch.setattr(search, "ZoneQueue", faulty.ZoneQueue)
-    with pytest.raises((AssertionError, RoamcheckError)):
+    with nullcontext() if old == new else pytest.raises((AssertionError, RoamcheckError)):
         sum(map(compare, range(SEEDS_IN_CI)))

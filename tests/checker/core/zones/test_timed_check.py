@@ -174,7 +174,7 @@ class Sleeper(Node):
     """Defers a message until a minute has passed."""
 
     def __init__(self):
-        self.is_awake = self.has_heard = False
+        self.is_awake = self.has_blinked = self.has_heard = False
 
     def start(self):
         self.set_timer("wake", 60)
@@ -192,19 +192,27 @@ class Sleeper(Node):
 
 class Caller(Node):
     def start(self):
+        self.has_rested = False
         self.send("sleeper", "hello")
+
+    def receive(self, sender, message):
+        self.has_rested = True
 
 
 def rest(environment):
     return "once" if environment else Change(environment=True)
 
 
-def rests_before_the_blink(environment, sleeper):
-    return environment and not hasattr(sleeper, "has_blinked")
+def tell_of_rest(environment):
+    return "once" if environment else Change(environment=True, tells=[("caller", "rest")])
 
 
-def rests_asleep(environment, sleeper):
-    return environment and not sleeper.is_awake
+def rests_before_the_blink(caller, sleeper):
+    return caller.has_rested and not sleeper.has_blinked
+
+
+def rests_asleep(caller, sleeper):
+    return caller.has_rested and not sleeper.is_awake
 
 
 def test_rest_waits_until_a_deferred_message_is_overdue():
@@ -212,7 +220,7 @@ def test_rest_waits_until_a_deferred_message_is_overdue():
         {"caller": Caller(), "sleeper": Sleeper()},
         latency=0.002,
         environment=False,
-        on_rest=rest,
+        on_rest=tell_of_rest,
         background=["wake", "blink"],
         sometimes=[rests_before_the_blink, rests_asleep],
     )

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from hashlib import blake2b
 from itertools import product
 from typing import NamedTuple
@@ -55,7 +54,7 @@ class Tosses:
 
     def __init__(self, loss: LossModel, seed: int) -> None:
         self.loss, self.seed = loss, seed
-        self.attempts = Counter[str]()
+        self.attempts: dict[str, int] = {}
         self.was_lost: dict[tuple[str, str, float], bool] = {}  # by direction and rate
 
     def is_lost(self, position: int, u: str, v: str, subject: str, *kinds: str) -> bool:
@@ -67,8 +66,8 @@ class Tosses:
         that this hash must pass, so two protocols soon agree again after an extra message.
         """
         key = f"{self.seed} {position} {u} {v} {subject}"
-        self.attempts[key] += 1
-        coin = blake2b(f"{key} {self.attempts[key]}".encode(), digest_size=COIN_BYTES)
+        attempt = self.attempts[key] = self.attempts.get(key, 0) + 1
+        coin = blake2b(f"{key} {attempt}".encode(), digest_size=COIN_BYTES)
         rate = self.loss.rate_of(u, v, kinds)
         chance = self.loss.chance(rate, self.was_lost.get((u, v, rate)))
         is_lost = int.from_bytes(coin.digest()) < chance * (1 << 8 * COIN_BYTES)

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from functools import lru_cache
 from itertools import combinations, pairwise
 from math import inf
 from operator import indexOf
@@ -34,6 +35,7 @@ from roamcheck.spec.messages import Frame
 from .launcher import Launcher
 from .network import RunningBrokers
 from .runs import BrokerRun, Placement, RunStep, Setup, is_move, verb
+from .steps import CACHED_STEPS
 from .universe import PUBLISHERS
 
 STEP_BUDGET = 300_000  # per run; only a failure that needs a large network uses it up
@@ -124,6 +126,7 @@ def shrink(
     return shrinker.run, [k for k, each in enumerate(shrinker.best.steps) if each.at_rest]
 
 
+@lru_cache(CACHED_STEPS)  # the edits ask about every step of every candidate
 def is_choice(step: RunStep) -> bool:
     """Return whether the environment takes the step: a move, a loss or an early retransmission."""
     return is_move(step) or verb(step) in ("lose", "repeat")
@@ -158,6 +161,36 @@ class RecordingBrokers(RunningBrokers):
             return False
         self.before.append((channel, was_at_rest))
         return True
+
+    def settle_skipping_cycles(self) -> None:
+        """Do what `settle()` does, but copy the steps of a cycle instead of executing them again.
+
+        A pass of round robin depends only on the slots and the order of the enabled steps. Once
+        both recur, the steps in between repeat until `settle` gives up, and their states have
+        already been checked. The state is saved at doubling intervals, as in Brent's algorithm.
+
+        A variant executes every step, since its guards watch each call, and since its timers fire
+        only in some passes. So does a run with a `follower`, which has a state of its own.
+        """
+        first = start = len(self.steps)
+        limit = first + self.patience()
+        saved = None
+
+        def skip_cycles() -> bool:
+            nonlocal start, saved
+            length = len(self.steps)
+            if (self.enabled, self.slots) == saved:
+                repeats = (limit - length - 1) // (length - start)  # `settle` takes the last pass
+                self.steps += self.steps[start:] * repeats
+                self.before += self.before[start:] * repeats
+                saved = None
+            elif length - first > 2 * (start - first):
+                start, saved = length, (self.enabled.copy(), self.slots.copy())
+            return False
+
+        # `settle` calls `inject_fault` before each pass.
+        is_watched = self.layout.is_variant or self.follower is not None
+        self.settle(inject_fault=None if is_watched else skip_cycles)
 
     def schedule(self, run: BrokerRun) -> Schedule:
         steps = []
@@ -329,7 +362,7 @@ class Shrinker:
                 follow_messages(network, schedule)
             else:
                 follow_moves(network, schedule, random)
-            network.settle()
+            network.settle_skipping_cycles()
         except StrayTimer:  # the variant names a node that the candidate has removed or renamed
             return Attempt(len(schedule.steps) + 1)
         cost = len(network.steps) + len(schedule.setup.parents)

@@ -1,6 +1,7 @@
 """What shrinking keeps of a failing run, and what it removes."""
 
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -127,3 +128,27 @@ def test_ten_events_are_numbered_in_the_order_of_their_publication(count, number
 def test_only_a_merge_of_two_trees_turns_the_path_to_the_leader(move, changed):
     parents = {"b1": None, "b2": "b1", "b3": "b1", "b4": None}
     assert shrinking.after_move(Setup(parents, {}, {}), move).parents == parents | changed
+
+
+def endless_run(hunter):
+    """Return a run in which two brokers forward a replayed event to each other forever."""
+    run = hunter.run(67).led_by("eventual-quiescence")
+    assert run.failure.is_suspected
+    return run
+
+
+def test_a_skipped_cycle_gives_the_same_run_in_few_executed_steps(monkeypatch):
+    hunter = Hunter(load_hunt(protocol="mft-pubsub", brokers="2-32").hunt)
+    with hunter.guarded():
+        schedule = shrinking.schedule_of(hunter, endless_run(hunter))
+        plain, skipping = (shrinking.RecordingBrokers(hunter, schedule.setup) for _ in range(2))
+        for network in (plain, skipping):
+            shrinking.follow_messages(network, schedule)
+        followed = len(plain.steps)
+        take = Mock(wraps=skipping.take)
+        monkeypatch.setattr(skipping, "take", take)
+        plain.settle()
+        skipping.settle_skipping_cycles()
+    assert skipping.run() == plain.run()
+    assert skipping.before == plain.before
+    assert take.call_count < (len(plain.steps) - followed) / 4

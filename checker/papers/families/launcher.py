@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
+from copy import copy
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, lru_cache
 from types import ModuleType
 
 from roamcheck.checker.families import long_bursts
@@ -19,6 +20,8 @@ from roamcheck.checker.papers.system import ScenarioSystem
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.nodes.guards.functions import FunctionGuards
 from roamcheck.spec.properties import PROPERTIES
+
+CACHED_CALLS = 1 << 14  # of handlers; a few times as many as shrinking one run makes
 
 
 class Launcher:
@@ -54,6 +57,20 @@ class Launcher:
         shared = tuple(name for name in config.properties if name in PROPERTIES)
         config = replace(config, variant=None, properties=shared)
         return Launcher(replace(self.hunt, config=config, mutant=None))
+
+    @cached_property
+    def memoized(self) -> Launcher:
+        """A `Launcher` that memoizes the handlers, for the many similar runs of shrinking.
+
+        Changed code is not memoized: its guards must see every call, and its states may be
+        unhashable. Nor are the runs of seeds, which record the lines that they execute.
+        """
+        if self.hunt.has_base:
+            return self
+        launcher, layout = copy(self), copy(self.layout)
+        layout.react = lru_cache(CACHED_CALLS)(layout.react)  # type: ignore[method-assign]
+        launcher.rules = StepRules(layout)
+        return launcher
 
     def guarded(self) -> AbstractContextManager[None]:
         return self.system.guarded(self.guards)

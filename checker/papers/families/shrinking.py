@@ -357,7 +357,7 @@ class Shrinker:
 
     def execute(self, schedule: Schedule, random: Random | None) -> Attempt:
         try:
-            network = RecordingBrokers(self.launcher, schedule.setup)
+            network = RecordingBrokers(self.launcher.memoized, schedule.setup)
             if random is None:
                 follow_messages(network, schedule)
             else:

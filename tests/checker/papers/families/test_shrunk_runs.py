@@ -5,11 +5,13 @@ from unittest.mock import Mock
 
 import pytest
 
+from roamcheck import variant
 from roamcheck.checker.papers.families import shrinking
 from roamcheck.checker.papers.families.runs import Placement, Setup
 from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.support.halving import BURST_COST, MIN_REPEATS, blocks
+from roamcheck.spec.algorithms import alg2_replay
 
 
 def test_shrinking_keeps_the_kind_of_failure():
@@ -152,3 +154,24 @@ def test_a_skipped_cycle_gives_the_same_run_in_few_executed_steps(monkeypatch):
     assert skipping.run() == plain.run()
     assert skipping.before == plain.before
     assert take.call_count < (len(plain.steps) - followed) / 4
+
+
+def test_memoized_handlers_give_the_same_shrunk_run_in_fewer_calls():
+    hunt = load_hunt(protocol="mft-pubsub", brokers="2-32").hunt
+    hunter, plain = Hunter(hunt), Hunter(hunt)
+    plain.memoized = plain
+    with hunter.guarded():
+        run = hunter.run(1)
+        assert shrinking.shrink(hunter, run) == shrinking.shrink(plain, run)
+    calls = hunter.memoized.rules.layout.react.cache_info()
+    assert calls.hits > calls.misses
+
+
+def drop(i, z, m, rules):
+    return alg2_replay.Reaction(i)
+
+
+def test_the_handlers_of_a_variant_are_not_memoized():
+    changed = variant("mft-pubsub", replace={alg2_replay.on_rep: drop})
+    hunter = Hunter(load_hunt(protocol=changed, brokers="2-3").hunt)
+    assert hunter.memoized is hunter

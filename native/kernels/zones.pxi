@@ -179,6 +179,9 @@ cdef class ZoneQueue:
         self.find_arcs, self.uses_hulls, self.waiting = find_arcs, uses_hulls, []
         self.enqueue(root)
 
+    def next_depth(self):
+        return (<Zone> self.waiting[0][2]).depth
+
     def expand_next(self):
         """Add the successors of the next zone. The queue must not be empty."""
         cdef Zone zone = heappop(self.waiting)[2]

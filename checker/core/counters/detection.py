@@ -49,9 +49,9 @@ class EndlessMoves:
         return self.counters is not None and self.counters.refusal is not None
 
     def explore(
-        self, model: Model, progress: Observer | None, context: SearchContext
+        self, model: Model, progress: Observer | None, context: SearchContext, limits: EngineOptions
     ) -> Exploration:
-        """Search with ints. If `counter` is called, search again with renumbered counters."""
+        """Search with ints within `limits`. If `counter` is called, search again with counters."""
         builder = cast("NetworkBuilder", self.builder)
 
         def observe(report: Progress) -> None:
@@ -63,9 +63,7 @@ class EndlessMoves:
         if self.counters is None:
             if not self.has_called_counter() and not was_built_with_counters(builder.system):
                 with suppress(CounterFound):
-                    found = dispatch.explore(
-                        builder, model, self.engine, self.options, observe, context
-                    )
+                    found = dispatch.explore(builder, model, self.engine, limits, observe, context)
                     if found.interrupted or not self.has_called_counter():
                         return found
             from .search import CounterSearch

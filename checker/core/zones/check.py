@@ -109,6 +109,8 @@ class TimedCheck(NetworkCheck):
 
     def finer_scale(self, latest: Result, result: Result) -> Scale | None:
         """Keep a scale that exceeds the trial's limit, since it may be within the real one."""
+        if self.is_trial and self.endless_moves and self.endless_moves.counters:
+            self.end_trial()  # that search has had the full limit
         is_at_limit = latest.stats.states >= (self.options.max_states or ALL)
         self.is_cut = self.is_trial and is_at_limit and not latest.stats.complete
         return None if self.is_cut else super().finer_scale(latest, result)

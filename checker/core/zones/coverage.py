@@ -18,7 +18,8 @@ def suits_zones(check: NetworkCheck, model: Model) -> bool:
         model_tick(model) is not None  # not if a `start` handler has raised
         and compiler.policy.is_fifo
         and net.transport != "tcp"
-        and not (net.duplicates or net.symmetric or net.renumbers_counters)
+        and not (net.duplicates or net.symmetric)
+        and not (check.endless_moves and check.endless_moves.counters)
         and (net.constraint is None and net.capacity == ALL)
         and not (learned.clock_readers or learned.has_dialling or learned.has_common_clock)
         and len(left_to_ticks(check, model)) < max(1, len(model.properties))

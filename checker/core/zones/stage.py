@@ -104,7 +104,10 @@ class ZoneStage(NetworkCheck):
         limit = self.options.max_states or inf
         is_first = stops_at_first(self.builder, model, self.options)
         next_report, next_review = 0.0, 100
+        deepest = inf if self.options.max_depth is None else self.options.max_depth
         while queue.waiting and queue.stored <= limit and queue.work <= WORK_PER_STATE * limit:
+            if queue.next_depth() > deepest:
+                break
             queue.expand_next()
             if is_first and search.findings and is_outcome_decided(model, search.findings):
                 return DECIDED

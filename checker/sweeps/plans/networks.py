@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from io import StringIO
 from itertools import product
-from typing import ClassVar, NamedTuple
+from typing import NamedTuple
 
 from roamcheck.checker.core.checkpoints import library_inputs
 from roamcheck.checker.core.live.known_states import GRACE_STATES
@@ -85,7 +85,10 @@ class NetworkChecker(JobChecker):
     properties: tuple[str, ...]
     libraries: dict[str, str] = field(default_factory=dict)
     late_start_note: str = ""  # warns that sampling may start only after hours
-    reduce: ClassVar[bool] = False  # so that the state counts of a grid are comparable
+
+    def reduces(self, system: System) -> bool:
+        """Keep the state counts of a grid comparable, unless it takes zones to finish."""
+        return isinstance(system, NetworkSystem) and system.network.latency is not None
 
     def identify(self, job: Job) -> JobRow:
         """Return the columns that name the job's model, parameter values and world."""

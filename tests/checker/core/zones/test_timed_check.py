@@ -11,6 +11,7 @@ from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.zones import check as timed
 from roamcheck.checker.core.zones import joining, search, stage
 from roamcheck.model.property_flags import needs_rest
+from support.commands import roamcheck
 
 MODELS = Path(__file__).parents[4] / "benchmarks" / "models"
 LEASE = MODELS / "lease.py"
@@ -335,3 +336,14 @@ def test_ctrl_c_stops_zones_and_proves_nothing(monkeypatch):
 def test_zones_stop_when_memory_is_used_up(monkeypatch):
     monkeypatch.setattr(stage, "is_used_up", lambda limit: True)
     assert check(LEASE, max_states=500)["exclusive"].undecided
+
+
+def test_any_number_of_moves_is_no_obstacle():
+    moves = {"may": [Inject("watcher", "poke")], "concurrent_moves": 1}
+    assert by_zones(check(heartbeats(10, always=[trusts], **moves), strict=False))
+
+
+def test_a_sweep_uses_zones(tmp_path):
+    options = "--set", "latency=0.001", "--max-states", "1000", "--master", "none"
+    done = roamcheck("sweep", str(LEASE), *options, "--out", str(tmp_path / "runs.d"))
+    assert done.returncode == 0, done.stdout

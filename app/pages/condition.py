@@ -17,7 +17,7 @@ import ast
 import operator
 import re
 from collections import deque
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from enum import Enum
 from types import ModuleType
@@ -42,6 +42,7 @@ COMPARISONS: Mapping[type[ast.cmpop], Callable[[Any, Any], Any]] = {
 SEQUENCES = (tuple, str, list, deque, bytes, bytearray)
 SIZED = (*SEQUENCES, frozenset, set, dict, frozendict)
 SETS = (frozenset, set)
+LITERALS = (ast.Tuple, ast.List, ast.Set)
 ABSENT = object()  # the value of a part that reads what the current state lacks
 MAX_LENGTH = 500  # characters
 STRING_LITERAL = r"""(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')"""
@@ -98,6 +99,26 @@ def parse_expression(text: str, nodes: Mapping[str, object]) -> ast.expr:
     return tree
 
 
+def unquoted_names(tree: ast.expr) -> Iterator[str]:
+    """Yield each bare name that stands where a value belongs, as `west` in `hub.route != west`.
+
+    In a comparison with anything but a field or an item, as in `a == b`, a name means a node.
+    """
+    for part in ast.walk(tree):
+        values: list[ast.expr] = []
+        match part:
+            case ast.Tuple(items) | ast.List(items) | ast.Set(items):
+                values = items
+            case ast.Subscript(_, index):
+                values = [index]
+            case ast.Compare(item, [ast.In() | ast.NotIn()]):
+                values = [item]
+            case ast.Compare(first, [ast.Eq() | ast.NotEq()], [second]):
+                if any(isinstance(side, ast.Attribute | ast.Subscript) for side in (first, second)):
+                    values = [first, second]
+        yield from (value.id for value in values if isinstance(value, ast.Name))
+
+
 def parse(
     text: str, nodes: Mapping[str, object], nearby: Iterable[Mapping[str, object]] = ()
 ) -> Condition:
@@ -113,13 +134,10 @@ def parse(
         condition = Condition(parse_expression(text.strip(), nodes))
     except SyntaxError, ValueError, RecursionError, MemoryError:
         raise ConditionError(f"{text.strip()!r} is not a valid Python expression") from None
+    if name := next(unquoted_names(condition.tree), None):
+        raise ConditionError(f"{name} is a name, not a string. Put it in quotes: {name!r}")
     condition(nodes)
-    others = iter(nearby)
-    while mistake := condition.first_mistake(condition.errors):
-        other = next(others, None)
-        if other is None:
-            raise mistake
-        condition(other)
+    condition.retry(condition.errors, nearby)
     return condition
 
 
@@ -130,7 +148,7 @@ class Condition:
         self.tree = tree
         self.has_guards = any(isinstance(part, ast.BoolOp) for part in ast.walk(tree))
         self.errors: dict[Part, ConditionError] = {}  # the parts that could not be evaluated
-        self.mismatches: dict[Part, ConditionError] = {}  # `==` or `!=` of unrelated types
+        self.mismatches: dict[Part, ConditionError] = {}  # tests for equality of unrelated types
         self.valid: set[Part] = set()  # the parts that made sense in some state
 
     def __call__(self, nodes: Mapping[str, object]) -> bool:
@@ -139,10 +157,20 @@ class Condition:
     def first_mistake(self, found: Mapping[Part, ConditionError]) -> ConditionError | None:
         return next((error for part, error in found.items() if part not in self.valid), None)
 
+    def retry(
+        self, found: Mapping[Part, ConditionError], nearby: Iterable[Mapping[str, object]]
+    ) -> None:
+        """Try the states `nearby` until each part in `found` has made sense, or raise its error."""
+        others = iter(nearby)
+        while mistake := self.first_mistake(found):
+            other = next(others, None)
+            if other is None:
+                raise mistake
+            self(other)
+
     def raise_any_mistake(self) -> None:
         """Raise ConditionError if a part made sense in none of the states tried so far."""
-        if mistake := self.first_mistake(self.errors | self.mismatches):
-            raise mistake
+        self.retry(self.errors | self.mismatches, ())
 
     def value(self, tree: ast.expr, nodes: Mapping[str, object]) -> Any:
         """Return the value of a part, or ABSENT. Raises ConditionError if no state can have one."""
@@ -230,12 +258,17 @@ class Condition:
             return False
         if left is None or right is None:  # a field that is not set says nothing about its type
             return result
-        if not isinstance(comparison, ast.Eq | ast.NotEq) or can_be_equal(left, right):
+        # The values that `left` is tested for equality with. `x in (1, 2)` is `x == 1 or x == 2`.
+        compared = [right] if isinstance(comparison, ast.Eq | ast.NotEq) else []
+        if isinstance(comparison, ast.In | ast.NotIn) and isinstance(second, LITERALS):
+            compared = [*right]
+        if not compared or any(each is None or can_be_equal(left, each) for each in compared):
             self.valid.add(link)
         elif link not in self.mismatches:
+            verb = "never equals" if compared[0] is right else "is never in"
             self.mismatches[link] = ConditionError(
-                f"{ast.unparse(first)} never equals {ast.unparse(second)}: one is"
-                f" {kind_of(left)}, and the other {kind_of(right)}"
+                f"{ast.unparse(first)} {verb} {ast.unparse(second)}: one is"
+                f" {kind_of(left)}, and the other {kind_of(compared[0])}"
             )
         return result
 

@@ -619,6 +619,8 @@ class Explorer:
         failure = failure_of(model, explored)  # may raise RebuildModel
         verdict = explored.verdicts["found"]
         if isinstance(verdict, Violated):
+            # A comparison of unrelated types, such as `a.count != "1"`, is true in every state.
+            holds.retry(holds.mismatches, map(self.nodes, self.nearby_states(state)))
             found = Execution((*path.steps, *verdict.counterexample.steps), path.initial)
             try:
                 self.trace(found)

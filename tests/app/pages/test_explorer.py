@@ -97,6 +97,17 @@ def learner():
         ("s.got and s.got > 1", "cannot compare"),
         ("s.got == {'news'}", "one is a list or tuple, and the other a set"),
         ("len(s.got) == '1'", "never equals"),
+        ("len(s.got) != '1'", "never equals"),
+        ("not len(s.got) == '1'", "never equals"),
+        ("len(s.got) in ('1', '2')", "is never in"),
+        ("len(s.got) not in {'1'}", "is never in"),
+        ("s.got[0] == b1", "Put it in quotes: 'b1'"),
+        ("s.got[0] != b1", "Put it in quotes: 'b1'"),
+        ("s.got[0] in (b1, b2)", "Put it in quotes: 'b1'"),
+        ("s not in b2.guests", "Put it in quotes: 's'"),
+        ("b1.kept[s]", "Put it in quotes: 's'"),
+        ("count == 1", "unknown node 'count'"),
+        ("news in s.got", "Put it in quotes: 'news'"),
     ],
 )
 def test_search_reports_a_mistake_wherever_it_stands(cafe, condition, error):
@@ -125,6 +136,10 @@ def test_search_tells_a_condition_that_is_false_from_one_that_is_mistaken(learne
         learner.find("a.mode == 'BUSY'")
     with pytest.raises(ConditionError, match="unknown field 'onn'"):
         learner.find("a.log[0].onn")
+
+
+def test_search_accepts_an_inequality_whose_types_fit_only_later(learner):
+    assert learner.find("a.peer != 7 and a.count in (0, 'none')") == Execution()
 
 
 def test_all_of_45_enabled_moves_are_offered():

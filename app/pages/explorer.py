@@ -62,7 +62,7 @@ from roamcheck.nodes.violation import Violation
 from . import page
 from .choices import Label, disabled_steps, distinct_labels, step_name
 from .condition import example_condition, parse
-from .export import view_of
+from .export import page_presenter, view_of
 from .view import TraceView
 
 LOOKAHEAD_BUDGET = 200_000  # transitions tried per next step, so that pages load quickly
@@ -153,6 +153,7 @@ class Explorer:
             raise UsageError(f"{result.system.name}: {result.system.why_not_applicable()}")
         self.builder = result.system.builder()
         self.root = f"/{token}/"
+        self.file_name = f"{result.system.name}.explored.jsonl"  # of a saved trace
         self.lock = Lock()  # requests arrive on several threads
         # The names of the properties, in the order in which the terminal prefers to report them.
         self.ranked = sorted(result.properties, key=result.relevance)
@@ -442,8 +443,7 @@ class Explorer:
         """
         reported = trace.property
         if trace.violation is None:
-            candidates = self.headline_candidates(selected, violated)
-            reported = next((name for name in candidates if name in violated), None)
+            reported = self.earlier_violation(selected, violated)
             if reported is not None:
                 sentence = self.earlier_violation_sentence(reported, violated[reported])
                 view = replace(view, sentence=sentence, is_failure=True)
@@ -453,6 +453,11 @@ class Explorer:
         if others:
             view = with_detail(view, f"{'Also violated' if reported else 'Violated'}: {others}.")
         return view
+
+    def earlier_violation(self, selected: str, violated: Collection[str]) -> str | None:
+        """Return the property that the headline reports if the last state violates none."""
+        candidates = self.headline_candidates(selected, violated)
+        return next((name for name in candidates if name in violated), None)
 
     def earlier_violation_sentence(self, name: str, step: int) -> str:
         culprit = f"Step {step}" if step else "The initial state"
@@ -569,6 +574,23 @@ class Explorer:
                 length -= 1
         return Execution(path.steps[:length], path.initial)
 
+    def render_save(self, path: Execution, selected: str, trace: Trace) -> str:
+        """Return the link that downloads the trace, and the command that replays the file.
+
+        A stored trace must end in its violation. So if the headline reports an earlier step, the
+        link leaves out the steps after it.
+        """
+        text = "save as a trace"
+        if trace.violation is None:
+            violated = self.first_violations(trace.unfolded.vectors)  # a state for each clock tick
+            if name := self.earlier_violation(selected, violated):
+                path = Execution(path.steps[: violated[name]], path.initial)
+                selected = name
+                text += ", up to the violation"
+        command = page.render_command(page_presenter(trace).commands(self.file_name)[0])
+        link = self.link(path, selected, text, "trace")
+        return f'{link}, then <code class="inline">{command}</code>'
+
     def render_navigation(self, path: Execution, selected: str, trace: Trace) -> str:
         """Return the links to undo a step, restart, save the trace and switch initial states."""
         links = []
@@ -576,7 +598,7 @@ class Explorer:
             before = self.without_last_choice(path, trace)
             links.append(self.link(before, selected, "undo the last step"))
             links.append(self.link(Execution((), path.initial), selected, "restart"))
-            links.append(self.link(path, selected, "save as a trace", "trace"))
+            links.append(self.render_save(path, selected, trace))
         initial_count = len(self.model.initial_states)
         if initial_count > 1:
             other = Execution((), (path.initial + 1) % initial_count)

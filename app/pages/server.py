@@ -101,7 +101,7 @@ def build_app(explorer: Explorer, token: str) -> bottle.Bottle:
 
     @app.get(f"/{token}/trace")  # type: ignore[untyped-decorator]
     def trace() -> object:
-        name = f"{explorer.builder.system.name}.explored.jsonl"
+        name = explorer.file_name
         bottle.response.content_type = "application/jsonl"
         bottle.response.set_header("Content-Disposition", f'attachment; filename="{name}"')
         return respond(lambda path, selected: explorer.trace(path, selected).dumps())

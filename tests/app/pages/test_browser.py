@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -18,6 +19,7 @@ from roamcheck.app.pages import export, page
 from roamcheck.app.pages.server import serve
 from roamcheck.app.pages.sweeps import page as sweep_page
 from roamcheck.checker.support.storage.writing import write_file
+from support.commands import roamcheck
 from support.deviating import deviating_trace
 from support.fault_traces import eventful_trace
 from support.networks import Lamp
@@ -283,3 +285,42 @@ def test_page_draws_partitions_connections_and_time(tab: Any, tmp_path: Path) ->
     tab.keyboard.press("End")
     assert tab.locator("#net .wall").count() == 1
     assert "late on connection 1 is held" in tab.locator("#in-flight").inner_text()
+
+
+LAMP = """
+from roamcheck import Inject, Network, Node
+
+class Lamp(Node):
+    def __init__(self):
+        self.state = "off"
+
+    def receive(self, sender, message):
+        self.state = message
+
+def stays_off(a):
+    return a.state == "off"
+
+def lamp():
+    moves = [[Inject("a", "on"), Inject("a", "off")]]
+    return Network({"a": Lamp()}, moves=moves, always=[stays_off])
+"""
+
+
+def take_last_choice(tab: Any) -> None:
+    with tab.expect_navigation():
+        tab.locator(".coming a span").last.click()
+
+
+def test_the_command_beside_a_saved_run_replays_its_earlier_violation(tab, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("lamp.py").write_text(LAMP, "utf-8")
+    with serving(check(load("lamp.py"))) as url:
+        tab.goto(url)
+        take_last_choice(tab)
+        take_last_choice(tab)
+        assert tab.locator("h1").inner_text().startswith("Step 1 violated")
+        with tab.expect_download() as download:
+            tab.get_by_text("save as a trace").click()
+        download.value.save_as(tmp_path / download.value.suggested_filename)
+    _, *arguments = shlex.split(tab.locator("#navigation code").inner_text())
+    assert "stays_off is violated, 1 step" in roamcheck(*arguments).stdout

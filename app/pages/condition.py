@@ -20,12 +20,15 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from enum import Enum
-from types import ModuleType
+from itertools import islice
+from types import ModuleType, NoneType
 from typing import Any
 
+from roamcheck.checker.papers.presenter.changes import node_table
 from roamcheck.checker.support.text import truncate
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.values.identity import attributes
+from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .labels import named_fields
 
@@ -45,6 +48,8 @@ SETS = (frozenset, set)
 LITERALS = (ast.Tuple, ast.List, ast.Set)
 ABSENT = object()  # the value of a part that reads what the current state lacks
 MAX_LENGTH = 500  # characters
+MAX_EXAMPLE = 60  # characters
+EXAMPLE_STATES = 50  # searched for an example on every page, so they must be few
 STRING_LITERAL = r"""(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')"""
 
 Part = ast.expr | tuple[ast.expr, ast.expr]  # an expression, or the two sides of a comparison
@@ -68,19 +73,47 @@ def readable_fields(record: object) -> dict[str, object]:
     return named_fields(record) | attributes(record)
 
 
-def example_condition(nodes: Mapping[str, object]) -> str:
-    """Return a sample condition over these nodes, or "" if none has a suitable field."""
+def panel_fields(node: object) -> dict[str, object]:
+    """Return the rows that the page shows for a node of the papers, such as `routes`.
+
+    A label has underscores for its spaces. A row of several items is a tuple of their texts.
+    """
+    if not isinstance(node, Broker | Subscriber | Publisher):
+        return {}
+    rows = {label.replace(" ", "_"): tuple(items) for label, items in node_table(node)}
+    fields: dict[str, object] = {**rows}
+    if not isinstance(node, Broker):
+        (fields["attached_to"],) = rows["attached_to"]
+    if isinstance(node, Subscriber):
+        fields["timestamp"] = node.sent
+    return fields
+
+
+def true_conditions(nodes: Mapping[str, object]) -> Iterator[str]:
+    """Yield a condition that these nodes satisfy for each simple field that the page shows."""
     for name, node in nodes.items():
-        for field, value in reversed(readable_fields(node).items()):
+        stored = readable_fields(node)
+        for field, shown in (panel_fields(node) or stored).items():
+            value = stored.get(field, shown)
             if field.startswith("_"):
                 continue
-            if isinstance(value, tuple | frozenset | list | set | dict | frozendict):
-                return f"len({name}.{field}) > 1"
             if isinstance(value, Enum):
-                return f"{name}.{field}.name == {value.name!r}"
-            if isinstance(value, str | int | None):
-                return f"{name}.{field} == {value!r}"
-    return ""
+                yield f"{name}.{field}.name == {value.name!r}"
+            elif type(value) in (str, int, bool, NoneType):
+                yield f"{name}.{field} == {value!r}"
+            elif isinstance(value, SIZED):
+                yield f"len({name}.{field}) == {len(value)}"
+
+
+def example_condition(nodes: Mapping[str, object], nearby: Iterable[Mapping[str, object]]) -> str:
+    """Return a condition that `nodes` do not satisfy, but one of the states `nearby` does.
+
+    If no field changes nearby, return only the form of a condition.
+    """
+    present = set(true_conditions(nodes))
+    later = (text for other in islice(nearby, EXAMPLE_STATES) for text in true_conditions(other))
+    examples = (text for text in later if text not in present and len(text) <= MAX_EXAMPLE)
+    return next(examples, "NODE.FIELD == VALUE")
 
 
 def parse_expression(text: str, nodes: Mapping[str, object]) -> ast.expr:
@@ -129,7 +162,7 @@ def parse(
     if len(text) > MAX_LENGTH:
         raise ConditionError(f"the condition has {len(text)} characters; the limit is {MAX_LENGTH}")
     if not text.strip():
-        raise ConditionError(f"write a condition, such as {example_condition(nodes)}")
+        raise ConditionError(f"write a condition, such as {example_condition(nodes, nearby)}")
     try:
         condition = Condition(parse_expression(text.strip(), nodes))
     except SyntaxError, ValueError, RecursionError, MemoryError:
@@ -323,6 +356,8 @@ def get_field(record: object, name: str) -> object:
     if record is None:
         return ABSENT
     known = readable_fields(record)
+    if name not in known:  # the panel's rows are slow to format, so they come second
+        known = panel_fields(record) | known
     if name not in known:
         hint = f"choose from {', '.join(known)}" if known else "the value has no fields"
         raise ConditionError(f"unknown field {name!r}; {hint}")

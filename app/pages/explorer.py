@@ -511,7 +511,7 @@ class Explorer:
             f'<input type="hidden" name="{name}" value="{escape(str(value))}">'
             for name, value in self.query(path, selected).items()
         )
-        example = escape(example_condition(self.nodes(state)))
+        example = escape(example_condition(self.nodes(state), self.nearby_nodes(state)))
         box = f'name="where" value="{escape(condition)}" placeholder="{example}" autocomplete="off"'
         form = (
             f'<form action="{self.root}find">{hidden_inputs}'
@@ -607,12 +607,12 @@ class Explorer:
 
     # ---- searching for a state -------------------------------------------------------------------
 
-    def nearby_states(self, state: State) -> Iterator[State]:
-        """Yield the first MAX_NEARBY_STATES states reachable from `state`, breadth first."""
+    def nearby_nodes(self, state: State) -> Iterator[dict[str, Any]]:
+        """Yield the nodes of the first MAX_NEARBY_STATES states from `state` on, breadth first."""
         queue = [self.graph.node_of(state)]
         seen = set(queue)
         for node in islice(queue, MAX_NEARBY_STATES):  # the queue grows during the loop
-            yield self.graph.state(node)
+            yield self.nodes(self.graph.state(node))
             with suppress(HandlerRaised):
                 targets = dict.fromkeys(target for _, target in self.graph.choices(node))
                 queue += [target for target in targets if target not in seen]
@@ -624,7 +624,7 @@ class Explorer:
         If no such path is found, return a sentence that says why. Raises ConditionError.
         """
         state = self.trace(path).vectors[-1]
-        holds = parse(condition, self.nodes(state), map(self.nodes, self.nearby_states(state)))
+        holds = parse(condition, self.nodes(state), self.nearby_nodes(state))
 
         def check(values: State) -> Violation | None:
             return Violation(condition) if holds(self.nodes(values)) else None
@@ -642,7 +642,7 @@ class Explorer:
         verdict = explored.verdicts["found"]
         if isinstance(verdict, Violated):
             # A comparison of unrelated types, such as `a.count != "1"`, is true in every state.
-            holds.retry(holds.mismatches, map(self.nodes, self.nearby_states(state)))
+            holds.retry(holds.mismatches, self.nearby_nodes(state))
             found = Execution((*path.steps, *verdict.counterexample.steps), path.initial)
             try:
                 self.trace(found)

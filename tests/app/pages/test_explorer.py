@@ -142,6 +142,29 @@ def test_search_accepts_an_inequality_whose_types_fit_only_later(learner):
     assert learner.find("a.peer != 7 and a.count in (0, 'none')") == Execution()
 
 
+@pytest.fixture(scope="module")
+def scenario():
+    return Visit(load("client-then-broker"))
+
+
+@pytest.mark.parametrize("model", ["cafe", "learner", "scenario"])
+def test_the_example_of_the_search_leads_to_another_state(model, request):
+    visit = request.getfixturevalue(model)
+    assert visit.find(unescape(re.search('placeholder="(.*?)"', visit.page)[1])).steps
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        "'f1 of s1 via s1' in b1.routes",
+        "'s1' in b1.subscribers_here",
+        "s1.attached_to == 'b1' and s1.timestamp > 0",
+    ],
+)
+def test_search_reads_the_rows_of_the_panel(scenario, condition):
+    assert scenario.find(condition).steps
+
+
 def test_all_of_45_enabled_moves_are_offered():
     visit = Visit(Network({"a": Lamp()}, moves=[Inject("a", n) for n in range(45)]))
     assert len(set(visit.labels)) == 45

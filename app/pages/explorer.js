@@ -8,6 +8,8 @@ addEventListener("DOMContentLoaded", () => {
   const lastStep = [...document.querySelectorAll("ol button")].at(-1);
   for (const choice of choices) choice.title = choice.querySelector("em").textContent; // a row may clip its label
 
+  // A wide chart opens at the node that took the last step.
+  all(".heads button").find((head) => head.dataset.node === data.steps[last].actor)?.scrollIntoView({ block: "nearest" });
   // Show as many choices as fit below the last step, or on a phone from the first one on.
   for (const each of [document.querySelector(".coming"), lastStep, choices[0]]) each?.scrollIntoView({ block: "nearest" });
   if (document.getElementById("error")) {

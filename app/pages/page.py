@@ -25,6 +25,7 @@ from .view import Arrow, Topology, TraceView, folded_view
 
 ASSETS = files(__package__)
 MAX_SETTING = 400  # characters (about four lines); longer settings start collapsed
+MAX_HEAD = 13  # characters of a name above its lifeline, which may take two lines
 MAX_LOSSES = 4  # listed above the chart
 CONNECTION_LEGEND = (
     "A bar beside a lifeline is a connection, with its number in this trace; it is dashed from"
@@ -245,12 +246,12 @@ def legend(view: TraceView) -> str:
 
 def lifeline_headers(view: TraceView) -> Iterator[str]:
     """Yield the button above each lifeline."""
-    # With more lifelines, fewer characters fit. A long name is shortened in the middle.
-    limit = 13 if len(view.lifelines) <= 5 else 8
-    for name in view.lifelines:
+    # A long name is shortened in the middle, unless it would then look like another name.
+    half = MAX_HEAD // 2
+    labels = [n if len(n) <= MAX_HEAD else f"{n[:half]}…{n[-half:]}" for n in view.lifelines]
+    for name, short in zip(view.lifelines, labels, strict=True):
         kind = view.kinds[name]
-        half = limit // 2
-        label = name if len(name) <= limit else f"{name[:half]}…{name[-half + 1 :]}"
+        label = short if labels.count(short) == 1 else name
         markup = f'data-node="{html.escape(masked(name))}" title="{escape(name)}"'
         yield f'<button class="{kind}" {markup}>{escape(label)}</button>'
 

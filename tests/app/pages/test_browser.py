@@ -324,3 +324,27 @@ def test_the_command_beside_a_saved_run_replays_its_earlier_violation(tab, tmp_p
         download.value.save_as(tmp_path / download.value.suggested_filename)
     _, *arguments = shlex.split(tab.locator("#navigation code").inner_text())
     assert "stays_off is violated, 1 step" in roamcheck(*arguments).stdout
+
+
+IS_READABLE = """(element) => {
+  const { left, right, top, bottom } = element.getBoundingClientRect();
+  const isOnTop = (x) => element.contains(document.elementFromPoint(x, (top + bottom) / 2));
+  return [left + 2, right - 2].every(isOnTop) && element.scrollWidth <= element.clientWidth;
+}"""
+
+
+@pytest.mark.parametrize("width", [390, 1280])
+def test_only_the_chart_scrolls_if_many_nodes_have_lifelines(tab: Any, width: int) -> None:
+    names = [f"worker-{n}-in-europe" for n in range(8, 24)]
+    network = Network({name: Lamp() for name in names}, moves=[Inject(n, "on") for n in names])
+    tab.set_viewport_size({"width": width, "height": 720})
+    with serving(check(network, max_states=20)) as url:
+        tab.goto(url)
+        take_last_choice(tab)
+    heads = tab.locator(".heads button")
+    assert len(set(heads.all_inner_texts())) == len(names)
+    assert width < 900 or heads.last.evaluate(IS_READABLE)  # the node that took the step
+    for offset in (0, 300):
+        tab.locator(".run").evaluate("(run, offset) => { run.scrollLeft = offset }", offset)
+        for part in (".coming em", ".coming b", ".next"):
+            assert tab.locator(part).first.evaluate(IS_READABLE)

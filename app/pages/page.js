@@ -262,6 +262,10 @@ function show(scroll) {
   history.replaceState(null, "", `#${data.numbers[current]}`); // page.html#5 opens at step 5
 }
 
+function revealSelection() { // the diagram and the step's changes may push it out of sight
+  if (selection !== null) $("more").scrollIntoView({ block: "nearest" });
+}
+
 function go(step, scroll = true) {
   current = step > last ? (data.loop === null ? last : data.loop + 1) : Math.max(step, 0); // a lasso wraps around to its cycle
   show(scroll);
@@ -276,8 +280,7 @@ document.addEventListener("click", ({ target }) => {
   const clicked = node ?? +m;
   selection = selection === clicked ? null : clicked;
   show();
-  const side = $("more").closest("aside"); // a long list of changes may hide the selection
-  if (selection !== null) side.scrollTop += Math.max(0, $("more").getBoundingClientRect().top - 0.7 * innerHeight);
+  revealSelection();
 });
 document.addEventListener("keydown", (event) => {
   if (event.target.matches("input:not(#unfold), select") || event.ctrlKey || event.metaKey || event.altKey) return;

@@ -348,3 +348,12 @@ def test_only_the_chart_scrolls_if_many_nodes_have_lifelines(tab: Any, width: in
         tab.locator(".run").evaluate("(run, offset) => { run.scrollLeft = offset }", offset)
         for part in (".coming em", ".coming b", ".next"):
             assert tab.locator(part).first.evaluate(IS_READABLE)
+
+
+@pytest.mark.parametrize(("width", "height"), [(1280, 720), (390, 844)])
+def test_clicking_a_node_shows_its_routes_and_keeps_the_controls(tab, trace_url, width, height):
+    tab.set_viewport_size({"width": width, "height": height})
+    tab.goto(trace_url)
+    tab.locator('.heads [data-node="b4"]').click()
+    assert tab.locator("#more tr", has_text="routes").evaluate(IS_READABLE)
+    assert tab.locator("#forward").evaluate(IS_UNCOVERED)

@@ -1,5 +1,5 @@
 "use strict";
-// Keeps the explorer's choices in view and in focus, since every step loads a new page.
+// Keeps the explorer's choices in view and in focus, and its selections, since every step loads a new page.
 
 history.scrollRestoration = "manual"; // also after the browser's "back"
 
@@ -25,5 +25,22 @@ addEventListener("DOMContentLoaded", () => {
     event.preventDefault();
     event.stopPropagation(); // page.js would select another step of the trace
     choices[choices.indexOf(event.target) + offset]?.focus();
+  });
+});
+
+// Carries the selected node and the chosen subscriber over to the tab's next page.
+addEventListener("DOMContentLoaded", () => {
+  const key = location.pathname.split("/")[1]; // the token, since another model may reuse the port
+  const kept = JSON.parse(sessionStorage.getItem(key)) ?? {};
+  selection = kept.node ?? null;
+  subscriber = kept.subscriber ?? subscriber;
+  show();
+  if (innerWidth > 900) revealSelection(); // on a phone, that would scroll the choices away
+
+  $("net").addEventListener("change", () => { kept.subscriber = subscriber; });
+  $("counterexamples")?.addEventListener("click", () => { delete kept.subscriber; }); // a violation names its own
+  addEventListener("pagehide", () => {
+    kept.node = typeof selection === "string" ? selection : null; // a message's number differs between runs
+    sessionStorage.setItem(key, JSON.stringify(kept));
   });
 });

@@ -518,8 +518,8 @@ class Explorer:
             f"<label>Go to the next state where <input {box}></label></form>"
         )
         error_html = f'<p class="bad" role="alert" id="error">{escape(error)}</p>' if error else ""
-        links = f"<p>Go to the counterexample for {shortcuts}</p>" if shortcuts else ""
-        return f"{links}{form}{error_html}"
+        links = f'<p id="counterexamples">Go to the counterexample for {shortcuts}</p>'
+        return f"{links if shortcuts else ''}{form}{error_html}"
 
     def first_violations(self, states: list[State]) -> dict[str, int]:
         """Return, for each property violated so far, the first step that violates it.

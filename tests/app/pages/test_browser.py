@@ -357,3 +357,14 @@ def test_clicking_a_node_shows_its_routes_and_keeps_the_controls(tab, trace_url,
     tab.locator('.heads [data-node="b4"]').click()
     assert tab.locator("#more tr", has_text="routes").evaluate(IS_READABLE)
     assert tab.locator("#forward").evaluate(IS_UNCOVERED)
+
+
+def test_explorer_keeps_the_chosen_subscriber_and_node_after_a_step(tab: Any) -> None:
+    with serving(check(load("two-subscribers-one-filter"), max_states=20)) as url:
+        tab.goto(url)
+        (other,) = tab.locator("#selector option:not([selected])").all_inner_texts()
+        tab.locator("#selector").select_option(other)
+        tab.locator('#net .card[data-node="b2"]').click()
+        take_last_choice(tab)
+        assert tab.locator("#selector").input_value() == other
+        assert tab.locator("#more h2").inner_text() == "b2 after step 1"

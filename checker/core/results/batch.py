@@ -26,7 +26,8 @@ class Batch:
     def __init__(self, gate: Gate) -> None:
         self.gate = gate
         self.codes = set[ExitCode]()  # apart from doubts
-        self.names = defaultdict[str, list[str]](list)  # the scenarios, by outcome
+        self.names = defaultdict[str, list[tuple[str, str]]](list)  # with their files, by outcome
+        self.files = defaultdict[str, set[str]](set)  # by the name of a scenario
         self.states = 0
         self.violated = Counter[str]()  # scenarios, by property
         self.shortest: dict[str, int] = {}
@@ -43,14 +44,16 @@ class Batch:
 
     def add(self, result: Result) -> None:
         name = result.system.name
+        entry = name, result.system.file or name
+        self.files[name].add(entry[1])
         if result.judges_nothing and result.exit_code is ExitCode.UNDECIDED:
-            self.names["skipped"].append(name)
+            self.names["skipped"].append(entry)
             return
         bare = result.lenient
         code = bare.exit_code
         has_failed = any(prop.failed and prop.required for prop in bare.properties.values())
         self.codes.add(code)
-        self.names["failed" if has_failed else "undecided" if code else "hold"].append(name)
+        self.names["failed" if has_failed else "undecided" if code else "hold"].append(entry)
         self.states += result.stats.states
         rows = map(as_fact, (*result.assumed, *result.stats.summary()))
         limits = (row for row in rows if row.label in LIMITING)
@@ -74,7 +77,7 @@ class Batch:
 
     def add_unchecked(self, name: str, code: ExitCode) -> None:
         """Count a scenario without a result, such as one whose file is invalid."""
-        self.names["no verdict"].append(name)
+        self.names["no verdict"].append((name, name))
         self.codes.add(code)
 
     def improves(self, result: Result) -> bool:
@@ -173,6 +176,7 @@ class Batch:
             groups[key].append(self.labels[name])
         yield from (Fact(label, ", ".join(names) + end) for (label, end), names in groups.items())
         for outcome in ("failed", "undecided", "no verdict"):
-            yield Fact(outcome, some_of(self.names[outcome]))
+            names = [file if len(self.files[n]) > 1 else n for n, file in self.names[outcome]]
+            yield Fact(outcome, some_of(names))
         if skipped := len(self.names["skipped"]):
             yield Fact("skipped", f"{plural(skipped, 'scenario')} to which nothing applies")

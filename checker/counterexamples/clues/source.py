@@ -56,6 +56,17 @@ class SourceFile:
             return line
         return ast.unparse(statement).partition("\n")[0]
 
+    def may_send(self, statement: ast.stmt) -> bool:
+        """Return whether the function of a statement sends, calls a method or returns a pair."""
+        functions = (f for f in ast.walk(self.tree) if isinstance(f, ast.FunctionDef))
+        for node in (n for f in functions if statement in ast.walk(f) for n in ast.walk(f)):
+            match node:
+                case ast.Return(ast.Tuple()):
+                    return True
+                case ast.Call(ast.Attribute(ast.Name("self"), name)) if not name.endswith("_timer"):
+                    return True
+        return False
+
     def spans(self, code: CodeType) -> list[Span]:
         """Return the span of each instruction."""
         if code not in self.positions:
@@ -85,6 +96,16 @@ def conditions(statement: ast.stmt) -> Iterator[ast.expr]:
             yield node.test
         elif isinstance(node, ast.comprehension):
             yield from node.ifs
+
+
+def iterated(statement: ast.stmt) -> Iterator[ast.expr]:
+    """Yield what a statement loops over: by `for`, in a comprehension, or to broadcast."""
+    for node in (statement, *(inner for each in header(statement) for inner in ast.walk(each))):
+        match node:
+            case ast.For(iter=items) | ast.comprehension(iter=items):
+                yield items
+            case ast.Call(ast.Attribute(_, "broadcast"), [items, *_]):
+                yield items
 
 
 def controls(test: ast.If | ast.While, line: int) -> bool:

@@ -23,6 +23,7 @@ from .trace import Trace
 LIVENESS_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO, PropertyKind.RUN)
 CAUSE_WIDTH = 78
 VALUE_LIMITS = (MAX_VALUE, 80, 50, 30)  # characters per value, tried until the cause fits
+SENTENCE = 110  # the characters of its author's text that a cause keeps at any rate
 
 
 def fits(cause: str) -> bool:
@@ -49,7 +50,7 @@ def cause_line(trace: Trace) -> str:
     shown = () if reasons else violation.values[:MAX_VALUES]
     values = [(name, text, item_rank(earlier_node_texts(trace, name), ())) for name, text in shown]
     for limit in VALUE_LIMITS:
-        line = cut_middle(first, 2 * limit if values or reasons else 3 * limit)
+        line = cut_middle(first, max(SENTENCE, (2 if values or reasons else 3) * limit))
         if reasons:
             line += ", because " + ", and ".join(each.clause(limit) for each in reasons)
         line += "".join(f"; {name} = {abridged(text, limit, rank)}" for name, text, rank in values)
@@ -84,6 +85,17 @@ def idle_hints(trace: Trace) -> list[str]:
     from .optional_steps import optional_step_hints  # most models need not load it
 
     return optional_step_hints(trace)
+
+
+def chance_hints(trace: Trace) -> list[str]:
+    """Return the hint that the trace needs one order of a set or one draw, if it does."""
+    has_ways = any(name == "way" for step in trace.model.steps for name, _ in step.arguments)
+    runtime = getattr(trace.system, "runtime", None)
+    if trace.model.is_scenario or not (has_ways and runtime and runtime.has_cheap_states):
+        return []
+    from .needed_choices import choice_hints  # most models need not load it
+
+    return choice_hints(trace)
 
 
 def start_hints(trace: Trace) -> list[str]:

@@ -2,7 +2,6 @@
 
 import random
 from dataclasses import dataclass, replace
-from pathlib import Path
 
 import pytest
 
@@ -183,7 +182,7 @@ def test_two_failing_files_of_one_name_are_told_apart(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for folder in "xy":
         (tmp_path / folder).mkdir()
-        text = Path(bundled_scenarios()["child-above-parent"]).read_text()
+        text = bundled_scenarios()["child-above-parent"]
         (tmp_path / folder / "s.toml").write_text(f"{text}# {folder}\n")
     assert "x/s.toml; y/s.toml" in roamcheck("check", "x", "y", "--world", "real").stdout
 

@@ -14,7 +14,7 @@ from roamcheck.model.hooks import ModelHooks
 from roamcheck.model.interface import Disabled, Footprint, Step, StepKind
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import NodeState
-from roamcheck.nodes.runtime import runtime_of, shared_runtime
+from roamcheck.nodes.runtime import ELAPSE, runtime_of, shared_runtime
 from roamcheck.nodes.snapshot import node_class
 
 from .execution import Outcome
@@ -44,16 +44,17 @@ def timed_timeouts(factory: StepFactory, node: str) -> Iterator[Step]:
     fire, its outcomes are marked urgent, which keeps time from passing.
     """
     layout = factory.layout
-    flips_keys = isinstance(layout, NetworkLayout) and layout.learned.is_widened
+    # A program's event loop has timers of its own, which stand for work that must be done.
+    counts_ticks = isinstance(layout, NetworkLayout) and not layout.learned.has_common_clock
+    flips_keys = counts_ticks and not layout.has_handler(node, ELAPSE)
 
     def act(slots: SlotValues, _: object) -> Iterator[Outcome | Disabled]:
         ready = [(name, latest) for name, earliest, latest in slots[node].clocks if not earliest]
         if not ready:
             yield Disabled(f"a timer of {node} has run for its minimum duration")
         for name, latest in ready:
-            # If durations are rounded to a coarser tick (`is_widened`), a timer may seem ready
-            # forever, although the real timer is always restarted before it expires. Switch its
-            # fairness key at each tick, so that fairness does not force it to fire.
+            # A timer whose minimum is 0, or is rounded to 0, is always ready. But if it keeps being
+            # restarted, it need not fire. So switch its fairness key at each tick.
             key = FlippedName(name) if flips_keys and latest % 2 else name
             for outcome in expire(layout, slots, node, name):
                 yield outcome._replace(fairness_key=key, is_urgent=not latest)

@@ -40,7 +40,7 @@ def node_steps(world, name):
         if is_premature(world, name, timer):
             yield Step(FAULT, (paid, "early_timeouts", timeout, name, timer))
         elif not earliest:
-            fairness = ("timer", name, timer, timer in world["flipped", name])
+            fairness = ("timer", name, timer, timer in world["flipped", name], latest)
             yield Step(PROTOCOL, (timeout, name, timer), fairness, not latest, may_recur=True)
     for action in world.listed(name, "actions"):
         yield Step(OPTIONAL, ("call", name, "act", action))

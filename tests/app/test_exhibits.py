@@ -9,7 +9,7 @@ import pytest
 
 from roamcheck.app.pages import exhibits
 from roamcheck.app.pages.figures import costs_exhibit
-from roamcheck.app.pages.sweeps.comparison import MAX_DRAWN, changes
+from roamcheck.app.pages.sweeps.comparison import MAX_DRAWN, Section
 from roamcheck.app.pages.sweeps.comparison_files import plot_measures, write_files
 from roamcheck.checker.sweeps.comparison.result import Change, Comparison, Measure
 from roamcheck.checker.sweeps.report.wording.matrix import CostPlot
@@ -101,6 +101,6 @@ def test_only_the_first_traces_are_drawn_and_each_has_its_command(tmp_path):
     roamcheck("check", "client-then-broker", "--property=delivered", cwd=tmp_path)
     trace = str(next(tmp_path.rglob("*.jsonl")))
     change = Change("mine", False, "delivered", 9, "two moves", trace, ("replay", trace))
-    html = changes([change] * (MAX_DRAWN + 2), "mft-pubsub", is_open=True)
+    html = Section("broken", "Breaks", [change] * (MAX_DRAWN + 2), "mft-pubsub").render()
     assert html.count('class="chart"') == MAX_DRAWN
     assert html.count("roamcheck replay") == MAX_DRAWN + 2

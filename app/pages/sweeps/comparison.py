@@ -2,31 +2,39 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from itertools import pairwise
+from operator import attrgetter
+from typing import NamedTuple
 
+from roamcheck.checker.counterexamples.traces.news import grouped
+from roamcheck.checker.support.facts import some_of
 from roamcheck.checker.support.html import escape, prose
 from roamcheck.checker.support.storage.files import FileError, read_text
 from roamcheck.checker.support.text import plural, shell_command
 from roamcheck.checker.sweeps.comparison.result import Change, Comparison
 
 from .causes import drawing
-from .page import folded, note, paragraphs, report_page, text_table
+from .page import folded, note, paragraphs, report_page, table, text_table
 
-# The most traces to draw in each section, such as "Broken". Each takes up to a second.
+# The most traces to draw for each property in a section, such as "Broken". Each takes up to a
+# second.
 MAX_DRAWN = 4
 
 
-def render_comparison(result: Comparison, table: Sequence[Sequence[str]], svg: str) -> str:
-    """Return the page. `table` begins with its columns' names, and `svg` may be empty."""
+def render_comparison(result: Comparison, figures: Sequence[Sequence[str]], svg: str) -> str:
+    """Return the page. `figures` begins with its columns' names, and `svg` may be empty."""
+    broken = Section("broken", "Breaks", result.broken, result.protocol, result.base)
+    unpromised = Section(
+        "unpromised", "Breaks, but not promised", result.unpromised, result.protocol
+    )
+    fixed = Section("fixed", "Fixes", result.fixed, result.base)
     lacks = ", ".join(result.unsupported)
     lacks = lacks and f"<p>Moves that only {escape(f'{result.base} supports: {lacks}')}.</p>"
     sections = {
-        "Broken": lacks + changes(result.broken, result.protocol, is_open=True, base=result.base),
-        "Not promised, but holds for the base": changes(
-            result.unpromised, result.protocol, is_open=not result.broken
-        ),
-        "Fixed": changes(result.fixed, result.base, is_open=not result.broken),
+        "Broken": broken.render(),
+        "Not promised, but holds for the base": unpromised.render(),
+        "Fixed": fixed.render(),
         "Never ran": "".join(map(note, result.unreached)),
         "Limits": paragraphs(limits(result)),
         "Warnings": "".join(map(note, result.warnings)),
@@ -42,13 +50,16 @@ def render_comparison(result: Comparison, table: Sequence[Sequence[str]], svg: s
     ):
         if reasons:
             sentences.append(f"{label}: {'; '.join(reasons)}.")
-    top = ""
+    top = lacks
+    if rows := [*broken.overview(), *unpromised.overview(), *fixed.overview()]:
+        top += table(["", "property", "scenarios", "such as"], rows, is_whole=True)
+        top += note("A fixed or broken scenario counts for one property, but may concern more.")
     if result.measures:
         intervals = note(
             f"A difference is {result.protocol} minus {result.base}, ± its 95% margin."
         )
-        numbers = f"<div>{text_table(table[0], table[1:])}{intervals}</div>"
-        top = f'<div class="measures">{numbers}{svg}</div>'
+        numbers = f"<div>{text_table(figures[0], figures[1:])}{intervals}</div>"
+        top += f'<div class="measures">{numbers}{svg}</div>'
     title = f"{result.protocol} against {result.base}"
     return report_page(title, f"roamcheck compare · {title}", sentences, top, sections)
 
@@ -73,24 +84,47 @@ def limits(result: Comparison) -> list[str]:
     return lines
 
 
-def changes(entries: Sequence[Change], violator: str, is_open: bool, base: str = "") -> str:
-    """Return an HTML list of the scenarios in which the protocol `violator` violates a property.
+class Section(NamedTuple):
+    """A list of scenarios, such as the broken ones, in which `violator` violates a property."""
 
-    The first `MAX_DRAWN` have their traces drawn. If `base` is named, its violations are added.
-    """
-    items = []
-    for number, change in enumerate(entries):
-        fact = f"{violator} violates {change.property} in {plural(change.length, 'step')}"
-        if base and change.base_violates:
-            fact += f"; {base} violates {', '.join(change.base_violates)} under some schedule"
+    key: str  # the CSS class of `verb`, and the prefix of the anchors
+    verb: str
+    entries: Sequence[Change]
+    violator: str
+    base: str = ""  # if it is named, its violations are shown too
+
+    def groups(self) -> Iterator[tuple[str, list[Change]]]:
+        """Yield the entries of each property, with the anchor of their heading."""
+        for number, group in enumerate(grouped(self.entries, attrgetter("property"))):
+            yield f"{self.key}-{number}", group
+
+    def overview(self) -> Iterator[list[str]]:
+        """Yield a table's row for each property, with a link to its traces."""
+        for anchor, group in self.groups():
+            link = f'<a href="#{anchor}">{escape(group[0].property)}</a>'
+            names = escape(some_of([each.scenario for each in group]))
+            yield [f'<b class="{self.key}">{self.verb}</b>', link, f"{len(group):,}", names]
+
+    def render(self) -> str:
+        """Return the entries by property. Each property's first trace is unfolded."""
+        parts = []
+        for anchor, group in self.groups():
+            items = [self.item(change, number) for number, change in enumerate(group)]
+            heading = f'<h3 id="{anchor}">{escape(group[0].property)}</h3>'
+            parts.append(heading + folded(items, len(items), "".join))
+        return "".join(parts)
+
+    def item(self, change: Change, number: int) -> str:
+        fact = f"{self.violator} violates {change.property} in {plural(change.length, 'step')}"
+        if self.base and change.base_violates:
+            fact += f"; {self.base} violates {', '.join(change.base_violates)} under some schedule"
         heading = f"<b>{escape(change.scenario)}</b>: {escape(fact)}"
         heading += f"<small>{prose(change.description)}</small>"
         trace = drawn(change) if number < MAX_DRAWN else note("To draw this trace, add --open:")
         command = escape(shell_command("roamcheck", *change.replay))
-        state = " open" if is_open and number == 0 else ""
+        state = " open" if number == 0 else ""
         content = f"<summary>{heading}</summary>{trace}<code>{command}</code>"
-        items.append(f'<details class="cause"{state}>{content}</details>')
-    return folded(items, len(items), "".join)
+        return f'<details class="cause"{state}>{content}</details>'
 
 
 def drawn(change: Change) -> str:

@@ -1,4 +1,4 @@
-"""Drive trace pages and the explorer in Chromium with keys and clicks."""
+"""Drive trace pages, reports and the explorer in Chromium with keys and clicks."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ from roamcheck import Inject, Network, check, load, replay
 from roamcheck.app.pages import export, page
 from roamcheck.app.pages.server import serve
 from roamcheck.app.pages.sweeps import page as sweep_page
+from roamcheck.app.pages.sweeps.comparison import MAX_DRAWN
+from roamcheck.app.pages.sweeps.comparison_files import write_files
 from roamcheck.checker.support.storage.writing import write_file
+from roamcheck.checker.sweeps.comparison.result import Change, Comparison, Measure
 from support.commands import roamcheck
 from support.deviating import deviating_trace
 from support.fault_traces import eventful_trace
@@ -181,6 +184,34 @@ def test_markup_in_node_names_is_not_executed(tab: Any, tmp_path: Path) -> None:
     tab.locator(".heads button").first.click()
     tab.keyboard.press("ArrowLeft")
     assert "<script>alert(1)</script>" in tab.locator("#more h2").inner_text()
+
+
+def is_on_screen(tab: Any, locator: Any) -> bool:
+    box = locator.bounding_box()
+    return 0 <= box["y"] <= tab.viewport_size["height"] - box["height"]
+
+
+def test_a_comparison_opens_with_its_changes_and_draws_each_property(tab, tmp_path):
+    trace = str(Path(__file__).parents[3] / "traces" / "mft-pubsub.delivered.jsonl")
+    common = Change("<i>a", False, "delivered", 6, "", trace, ("replay", trace))
+    rare = replace(common, property="<b>mine")
+    measures = (Measure("failing", "runs that fail", "%", 10, 50, 40, -10, 5),) * 8
+    broken = (*[common] * MAX_DRAWN, rare)
+    write_files(Comparison("mixed", "old", "new", measures, (common,), broken), tmp_path)
+    tab.set_viewport_size({"width": 1280, "height": 720})
+    tab.goto((tmp_path / "compare.html").as_uri())
+    overview = tab.locator("table").first
+    assert is_on_screen(tab, overview)
+    assert [row.split("\t")[:3] for row in overview.locator("tr").all_inner_texts()[1:]] == [
+        ["Breaks", "delivered", str(MAX_DRAWN)],
+        ["Breaks", "<b>mine", "1"],
+        ["Fixes", "delivered", "1"],
+    ]
+    assert overview.locator("td").last.inner_text() == "<i>a"
+    for link in overview.locator("a").all():
+        link.click()
+        assert tab.locator(":target").inner_text() == link.inner_text()
+        assert tab.locator(":target + details .chart").first.is_visible()
 
 
 @contextmanager

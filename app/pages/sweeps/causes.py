@@ -192,7 +192,7 @@ def recorded_steps(text: str) -> str:
     except RoamcheckError:
         return f"<pre>{escape(text)}</pre>"
     listing = "\n".join(
-        [*map(step_line, recording.steps), *ending_lines(recording, "not confirmed")]
+        [*map(step_line, recording.steps), *ending_lines(recording, "not replayed")]
     )
     scenario = getattr(recording.header, "scenario", None)  # a network's trace has none
     return f"{'' if scenario is None else start_strip(scenario)}<pre>{escape(listing)}</pre>"

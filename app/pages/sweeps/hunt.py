@@ -5,7 +5,7 @@ The page draws each cause, and plots when each was found.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from math import ceil, floor, log10
 
 from roamcheck.app.pages.chart import Box, draw_text
@@ -13,15 +13,18 @@ from roamcheck.app.pages.grid_figures import reading_sentences, titled_rates
 from roamcheck.app.pages.probability_plot import LogAxis, coordinates
 from roamcheck.checker.support.html import escape, prose
 from roamcheck.checker.support.text import plural
+from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
 from roamcheck.checker.sweeps.plans.hunts.workloads import varied
 from roamcheck.checker.sweeps.report.summaries.hunt_grid import pooled
 from roamcheck.checker.sweeps.report.summaries.kinds import HuntSummary
 from roamcheck.checker.sweeps.report.summaries.rates import ANY
 from roamcheck.checker.sweeps.report.wording import hunt_overview
+from roamcheck.checker.sweeps.report.wording.endings import sweep_ending
 from roamcheck.checker.sweeps.report.wording.hunt_overview import (
     CauseGroup,
     Discoveries,
     Outcome,
+    WarningOutcome,
     failure_table,
     size_table,
 )
@@ -30,25 +33,20 @@ from roamcheck.spec.readings import READINGS
 
 from .causes import MAX_DRAWN_CAUSES, Traces, failure_text
 from .costs import cost_section
-from .headline import sweep_headline, with_headline
+from .headline import with_headline
+from .other_seeds import OtherSeeds
 from .page import document, errors, note, paragraphs, table, text_table
 
 WIDTH, HEIGHT = 500, 230  # of a plot, in pixels
 LEFT, RIGHT, TOP, BOTTOM = 34, 466, 10, 186  # the edges of the area within a plot's axes
 MAX_COUNT_TICKS = 6
-FINDINGS = {
-    "violated": "a violation",
-    "errors": "an error",
-    "suspected": "a suspected failure",
-    "never_judged": "an unjudged property",
-}
 CONVERGENCE_NOTE = (
     "A run's time is the least converges_within that it meets."
     " Runs that failed, were suspected or were not judged are left out."
 )
 
 
-def render_hunt(location: str, by_cell: HuntSummary, traces: Traces) -> str:
+def render_hunt(location: str, by_cell: HuntSummary, verdict: HuntsVerdict, traces: Traces) -> str:
     """Return the page of the hunt at `location`."""
     summary = pooled(by_cell)
     groups = [
@@ -58,11 +56,15 @@ def render_hunt(location: str, by_cell: HuntSummary, traces: Traces) -> str:
     ]
     broken = [group for group in groups if group.blame in ("own", "undecided")]
     others = [group for group in groups if group not in broken]
+    seeds = OtherSeeds(location, by_cell.hunts, verdict.counts.findings)
     sections = {
         "Errors": errors(summary),
-        "What broke": "".join(cause_lists(broken, traces, opens_first=True)),
+        "What broke": "".join(cause_lists(broken, traces, seeds, opens_first=True)),
         "Costs": "".join(cost_section(by_cell)),
-        "Other causes" if broken else "Causes": "".join(cause_lists(others, traces, not broken)),
+        "Other causes" if broken else "Causes": "".join(
+            cause_lists(others, traces, seeds, opens_first=not broken)
+        ),
+        "What was tested": paragraphs(each for each in summary.result if is_detail(each)),
         "Convergence": convergence_section(summary),
         "When to stop": when_to_stop(summary),
     }
@@ -74,35 +76,17 @@ def render_hunt(location: str, by_cell: HuntSummary, traces: Traces) -> str:
     sections["Bounds"] = paragraphs(hunt_overview.bounds(by_cell))
     runs = plural(sum(hunt["seeds"] - hunt["errors"] for hunt in by_cell.hunts), "run")
     steps = plural(sum(hunt["steps"] for hunt in by_cell.hunts), "step")
-    result = [*summary.result, *reading_sentences(summary.asked)]
+    ending = sweep_ending(verdict, by_cell)
+    headline, *remarks = with_headline(ending, summary.result, summary)
+    remarks = [each for each in remarks if not is_detail(each)] + reading_sentences(summary.asked)
     overview = rates_by_cell(by_cell) if is_grid else failure_rates(summary)
-    if any(hunt_overview.comparison_sentences(summary)):  # a variant is compared with its base
-        outcomes = [sentence for sentence in result if isinstance(sentence, Outcome)]
-        result = [sentence for sentence in result if not isinstance(sentence, Outcome)]
-        overview += "".join(map(note, outcomes))
-    if not is_one_subject(summary):
-        result = with_headline(headline(by_cell.hunts), result, summary)
-    return document(location, f"{runs} · {steps}", result, overview, sections)
+    overview += paragraphs(remarks)
+    return document(location, f"{runs} · {steps}", [headline], overview, sections)
 
 
-def is_one_subject(summary: HuntSummary) -> bool:
-    """Return whether the result's first sentence can serve as the headline of the whole page.
-
-    The report must be about one model, or about one modified protocol and its original.
-    """
-    hunts = summary.hunts
-    if len(hunts) == 2:
-        return any(hunt["comparison"] for hunt in hunts) and not summary.errors
-    # A modified protocol may have only failures that its original has too. Its sentence, "is not
-    # shown to break anything", would then be a misleading headline.
-    is_compared = any(hunt_overview.comparison_sentences(summary))
-    return len(hunts) == 1 and (not is_compared or any(hunt_overview.blamed(summary.causes, "own")))
-
-
-def headline(hunts: Sequence[Row]) -> str:
-    findings = {text: [h["label"] for h in hunts if h.get(key)] for key, text in FINDINGS.items()}
-    sentence = sweep_headline(findings, len(hunts), "configuration")
-    return sentence if any(findings.values()) else f"{sentence} That is not a proof."
+def is_detail(sentence: str) -> bool:
+    """Return whether a result sentence concerns one configuration, and is no warning."""
+    return isinstance(sentence, Outcome) and not isinstance(sentence, WarningOutcome)
 
 
 def rates_by_cell(summary: HuntSummary) -> str:
@@ -128,12 +112,14 @@ def failure_rates(summary: HuntSummary) -> str:
     return f'<div class="shares">{"".join(rows)}</div>'
 
 
-def cause_lists(groups: list[CauseGroup], traces: Traces, opens_first: bool) -> Iterator[str]:
+def cause_lists(
+    groups: list[CauseGroup], traces: Traces, seeds: OtherSeeds, opens_first: bool
+) -> Iterator[str]:
     """Yield the HTML of each group of causes. Causes shared with the base protocol are folded."""
     for blame, title, causes in groups:
         first = groups[0].causes[0] if opens_first and blame != "inherited" else None
         items = "".join(
-            cause_item(cause, hunt_overview.cause_extent(cause), traces, is_open=cause is first)
+            cause_item(cause, hunt_overview.cause_extent(cause), traces, cause is first, seeds)
             for cause in causes
         )
         if blame == "inherited":
@@ -142,11 +128,14 @@ def cause_lists(groups: list[CauseGroup], traces: Traces, opens_first: bool) -> 
             yield f"<h3>{escape(title)}</h3>{items}"
 
 
-def cause_item(cause: Row, extent: str, traces: Traces, is_open: bool) -> str:
+def cause_item(
+    cause: Row, extent: str, traces: Traces, is_open: bool, seeds: OtherSeeds | None = None
+) -> str:
+    links, listings = seeds.render(cause) if seeds else ("", "")
     title = prose(hunt_overview.cause_title(cause))
     css_class = ' class="broken"' if cause["blame"] == "own" else ""
-    heading = f"<summary><b{css_class}>{title}</b><small>{prose(extent)}</small></summary>"
-    body = "".join(example(cause, traces))
+    heading = f"<summary><b{css_class}>{title}</b><small>{prose(extent)}{links}</small></summary>"
+    body = "".join(example(cause, traces)) + listings
     return f'<details class="cause"{" open" if is_open else ""}>{heading}{body}</details>'
 
 

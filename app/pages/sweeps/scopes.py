@@ -10,30 +10,19 @@ from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.report.summaries.kinds import ScopeSummary
 from roamcheck.checker.sweeps.report.wording import scopes
 from roamcheck.checker.sweeps.report.wording.overview import Row
+from roamcheck.checker.verdicts.ending import Ending
 
 from .causes import Traces
-from .headline import sweep_headline
+from .headline import with_headline
 from .hunt import cause_item
 from .page import document, errors, note, paragraphs, text_table
 
-FINDINGS = {
-    "violated": "a violation",
-    "error": "an error",
-    "suspected": "a suspected failure",
-    "not closed": "an undecided scope",
-    "doubted": "a doubt",
-    "not run": "an unchecked scope",
-}
 
-
-def render_scopes(location: str, summary: ScopeSummary, traces: Traces) -> str:
+def render_scopes(location: str, summary: ScopeSummary, ending: Ending, traces: Traces) -> str:
     """Return the page of the sweep at `location`."""
     sections = dict.fromkeys(("Scopes", "Verdicts", "Errors", "Causes", "Asked for"), "")
     configurations = sorted(scopes.by_configuration(summary), key=lambda each: urgency(each[1]))
-    findings: dict[str, list[str]] = {text: [] for text in FINDINGS.values()}
     for entry, own in configurations:
-        for status in FINDINGS.keys() & {row["status"] for row in own}:
-            findings[FINDINGS[status]].append(entry["label"])
         causes = [cause for cause in summary.causes if cause["label"] == entry["label"]]
         parts = {
             "Scopes": text_table(scopes.COLUMNS, map(scopes.cells, own))
@@ -57,7 +46,7 @@ def render_scopes(location: str, summary: ScopeSummary, traces: Traces) -> str:
     result = [scopes.result_sentence(entry["label"], own) for entry, own in configurations]
     result += summary.result[len(configurations) :]  # the sentences about the whole sweep
     if len(configurations) > 1:
-        result.insert(0, sweep_headline(findings, len(configurations), "configuration"))
+        result = with_headline(ending, result, summary)
     return document(location, states, result, "", sections)
 
 

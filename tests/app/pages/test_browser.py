@@ -191,6 +191,23 @@ def is_on_screen(tab: Any, locator: Any) -> bool:
     return 0 <= box["y"] <= tab.viewport_size["height"] - box["height"]
 
 
+def test_a_grid_opens_with_the_terminals_sentence_and_links_its_seeds(tab, tmp_path):
+    grid = "--protocol=mft-pubsub", "--protocol=mft-pubsub-r", "--brokers=2,3"
+    options = "--property=no-duplicate", "--seeds=5", "--master=none", "--workers=1"
+    roamcheck("sweep", *grid, *options, "--out=d", cwd=tmp_path)
+    printed = roamcheck("report", "d", "--html=page.html", cwd=tmp_path).stdout
+    tab.goto((tmp_path / "page.html").as_uri())
+    word, _, sentence = tab.locator("h1").inner_text().removesuffix(".").partition(": ")
+    assert f"{word.upper()} {sentence}" in " ".join(printed.split())
+    assert is_on_screen(tab, tab.locator("h1 + h3 + div table"))
+    link = tab.locator(".cause summary a").first
+    assert re.fullmatch(r"seed \d+ of brokers=\d \(\d brokers?, \d+ steps\)", link.inner_text())
+    link.click()
+    _, *command = tab.locator(":target code").inner_text().split()
+    assert is_on_screen(tab, tab.locator(":target pre"))
+    assert roamcheck(*command, cwd=tmp_path).returncode == 0
+
+
 def test_a_comparison_opens_with_its_changes_and_draws_each_property(tab, tmp_path):
     trace = str(Path(__file__).parents[3] / "traces" / "mft-pubsub.delivered.jsonl")
     common = Change("<i>a", False, "delivered", 6, "", trace, ("replay", trace))

@@ -223,8 +223,10 @@ def outcome_sentence(hunt: Row, causes: list[Row]) -> str:
     parts = [f"{phrase} {hunt[key]:,}" for key, phrase in phrases.items() if hunt[key]]
     if not parts:
         return f"{hunt['label']} has no violation in {seeds}, which is not a proof."
-    parts[0] += f" of {seeds}"
-    text = f"{hunt['label']} {' and '.join(parts)}."
+    if len(parts) > 1:  # begin with the sum, which the verdict and the tables give
+        text = f"{hunt['label']} fails {hunt['cut_short']:,} of {seeds}: it {' and '.join(parts)}."
+    else:
+        text = f"{hunt['label']} {parts[0]} of {seeds}."
     if shared := hunt["inherited"]:
         if hunt["protocol"] == hunt["base"] and not hunt["mutant"]:
             return f"{text} As it is no variant, --regressions shrinks none of these."
@@ -383,12 +385,19 @@ def cause_extent(cause: Row) -> str:
         text += f" {cause['property']}: {cause['why']}."
     if evidence := BASE_EVIDENCE.get(cause["base_outcome"]):
         text += f" {cause['base']} {evidence}."
-    text = f"{text} {functions_sentence(cause)}".rstrip()
-    if cause["other_seeds"] and not cause["suspected"]:
-        seeds = shorten(", ".join(f"seed {each}" for each in cause["other_seeds"]), 80)
-        text += f" One cause can cover several bugs, so see {seeds} too."
-        text += " A local sweep saves each seed in findings/."
-    return text
+    return f"{text} {functions_sentence(cause)}".rstrip()
+
+
+def other_seeds_sentence(cause: Row) -> str:
+    """Name a cause's other shrunk seeds. In a grid, these are from the cell of its example."""
+    if cause["suspected"] or not cause["other_seeds"]:
+        return ""
+    seeds = shorten(", ".join(f"seed {each}" for each in cause["other_seeds"]), 80)
+    cell = f" of {cause['cell']}" if "cell" in cause else ""
+    return (
+        f"One cause can cover several bugs, so see {seeds}{cell} too."
+        " A local sweep saves each seed in findings/."
+    )
 
 
 def functions_sentence(cause: Row) -> str:

@@ -34,5 +34,5 @@ def test_a_missed_deadline_heads_the_page_without_a_warning(tmp_path):
     assert swept.returncode == 1, swept.stderr
     roamcheck("report", "out", "--master=none", "--html=page.html", cwd=tmp_path)
     page = (tmp_path / "page.html").read_text()
-    assert "<h1>A violation in 1 of 2 configurations: naps(nap=10).</h1><p>naps(nap=10) v" in page
+    assert "<h1>Failed: naps(nap=10) fails 1 of 1 random run; naps(nap=1) fails none of 1," in page
     assert "a timer of" not in page

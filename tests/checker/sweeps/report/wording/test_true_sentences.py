@@ -6,6 +6,7 @@ import pyarrow.parquet as pq
 import pytest
 
 from roamcheck.app.cli.commands.sweeps import tables
+from roamcheck.checker.sweeps.report.wording.hunt_overview import outcome_sentence
 from support.commands import roamcheck
 from support.endings import closing
 
@@ -72,3 +73,9 @@ def test_two_variants_share_one_table(monkeypatch, name):
     first, second = (last.index(cell) for cell in row[1:])
     columns = slice(first, second), slice(second, None)
     assert ["".join(line[each].strip() for line in header) for each in columns] == labels
+
+
+def test_violations_and_suspicions_follow_the_sum_that_the_verdict_gives():
+    counts = {"seeds": 80, "violated": 57, "suspected": 3, "cut_short": 60, "shrunk_seeds": 0}
+    sentence = outcome_sentence({"label": "mine", "errors": 0, "inherited": 0, **counts}, [])
+    assert re.findall(r"\d+", sentence) == ["60", "80", "57", "3"]

@@ -1,4 +1,4 @@
-# The zones of a timed search. `checker/core/zones/` defines the terms, and supplies places and arcs.
+# The zones of a timed search. `checker/core/zones/` defines the terms, and supplies the arcs.
 #
 # A zone is a difference bound matrix in canonical form: z[i * n + j] is the greatest value of
 # variable i minus variable j. Variable 0 is always 0, and each other is the microseconds that

@@ -35,6 +35,7 @@ def test_the_count_does_not_depend_on_the_latency(latency):
     assert result.audit.steps > 100
 
 
+@pytest.mark.quick
 def test_a_counterexample_has_real_times_and_replays(tmp_path):
     result = check(load(LEASE, params={"round_trips": 0, "latency": 0.001}), first=True)
     trace = result["exclusive"].trace

@@ -19,6 +19,7 @@ from roamcheck.checker.core.check_network import NetworkCheck
 from roamcheck.checker.core.dispatch import TABLED
 from roamcheck.checker.core.results.assembly import stopped_by
 from roamcheck.checker.core.results.early import EarlyViolation
+from roamcheck.checker.core.results.kept import invalidates_paths
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.support.system_memory import MemoryLimitTooLow
 from roamcheck.checker.verdicts.exit_code import ExitCode
@@ -27,6 +28,7 @@ from roamcheck.checker.verdicts.verdict import NEVER_QUIESCENT, Mistimed
 from roamcheck.model.compiler.faults.time import Time
 from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL
+from roamcheck.nodes.errors import RoamcheckError
 
 from .coverage import suits_zones
 
@@ -71,7 +73,7 @@ class TimedCheck(NetworkCheck):
         is_short = self.is_cut or result.stats.depth == options.max_depth
         if not (is_short or is_mistimed) or is_final:
             return result
-        from .joining import filled, with_zones  # few checks get this far
+        from .joining import with_proofs, with_zones  # few checks get this far
 
         ticks = None if is_short else result  # the last result of ticks, once there is one
         try:
@@ -81,15 +83,12 @@ class TimedCheck(NetworkCheck):
             if not self.is_final(result):
                 result, is_confirmed = with_zones(self, result, self.is_final)
             if not (is_confirmed and self.is_final(result)):
-                zones, result = (
-                    result,
-                    filled(self.with_ticks(result) if ticks is None else ticks, result),
-                )
-                if zones.stats.complete and not result.stats.complete:
-                    # Only a complete search can warn that what it has proved is vacuous.
-                    warnings = dict.fromkeys((*result.warnings, *zones.warnings))
-                    result = replace(result, warnings=tuple(warnings))
+                result = with_proofs(self.with_ticks(result) if ticks is None else ticks, result)
         except KeyboardInterrupt as cause:
+            result = stopped_by(result, cause)
+        except RoamcheckError as cause:
+            if invalidates_paths(cause) or result.exit_code is not ExitCode.VIOLATED:
+                raise
             result = stopped_by(result, cause)
         return replace(result, stats=replace(result.stats, seconds=monotonic() - began))
 

@@ -51,9 +51,9 @@ def with_zones(
         return (known.doubted("exact zones could not confirm this") if is_proved else known), False
     if not is_proved:
         return latest, True
-    hidden = exact.gaps - hulls.gaps
-    if latest.stats.complete and (hidden or not is_final(known)):
+    if latest.stats.complete and (exact.gaps != hulls.gaps or not is_final(known)):
         return latest, True
+    hidden = exact.gaps - hulls.gaps
     doubts = sorted(each.reworded(UNCONFIRMED.format(each)) for each in doubts_in(hidden))
     stats = replace(known.stats, interrupted=latest.stats.interrupted)
     known = replace(filled(known, latest), stats=stats, warnings=(*known.warnings, *doubts))
@@ -73,6 +73,15 @@ def new_stage(check: NetworkCheck, known: Result) -> ZoneStage:
     stage.earlier = check.earlier
     stage.settled = {name: prop for name, prop in known.properties.items() if not prop.undecided}
     return stage
+
+
+def with_proofs(ticks: Result, zones: Result) -> Result:
+    """Return the result of ticks, with the verdicts that only zones have reached."""
+    result = filled(ticks, zones)
+    if ticks.stats.complete or not zones.stats.complete:
+        return result
+    # Only a complete search can warn that what it has proved is vacuous.
+    return replace(result, warnings=tuple(dict.fromkeys((*ticks.warnings, *zones.warnings))))
 
 
 def filled(result: Result, other: Result) -> Result:

@@ -47,9 +47,8 @@ from .cycles import ZoneCycles
 from .places import NeedsDeadlines, Unsupported
 from .search import Raised, ZoneSearch
 
-WORK_PER_STATE = (
-    2_000  # comparisons of zones for each state of the limit, since hulls grow in place
-)
+# Hulls grow in place, so their number does not bound the work. This many comparisons count as one.
+WORK_PER_STATE = 2_000
 FEW_ZONES = 5_000  # a search is not cut short before this many zones, though it could be
 LEFT_OPEN = Unknown("zones have not decided this")
 DECIDED = "the first trace has decided the check"

@@ -348,3 +348,15 @@ def test_a_sweep_uses_zones(tmp_path):
     options = "--set", "latency=0.001", "--max-states", "1000", "--master", "none"
     done = roamcheck("sweep", str(LEASE), *options, "--out", str(tmp_path / "runs.d"))
     assert done.returncode == 0, done.stdout
+
+
+def test_an_error_in_a_property_keeps_a_violation_that_is_already_known():
+    def never_suspects(watcher):
+        return False
+
+    def divides(watcher):
+        return 1 / (not watcher.suspects) > 0
+
+    result = check(heartbeats(31, always=[never_suspects, divides]))
+    assert result["never_suspects"].failed
+    assert [each.code for each in result.warnings] == ["unfinished-search"]

@@ -135,12 +135,11 @@ def test_an_idle_end_names_only_a_step_that_can_affect_the_property(node, inputs
     assert "unlock" in hint if is_named else not hint
 
 
-def test_an_optional_step_is_named_if_its_effect_is_out_of_sight(monkeypatch):
+def test_no_optional_step_is_named_if_its_effect_is_out_of_sight(monkeypatch):
+    network = Network({"sink": Sink(), "visitor": Visitor()}, eventually_always=[reached])
+    assert "need not happen" in closing(repr(check(network))).text
     monkeypatch.setattr("roamcheck.checker.counterexamples.traces.optional_steps.MAX_LOOKAHEAD", 0)
-    nodes = {"sink": Sink(), "visitor": Visitor()}
-    assert (
-        "need not happen" in closing(repr(check(Network(nodes, eventually_always=[reached])))).text
-    )
+    assert "need not happen" not in closing(repr(check(network))).text
 
 
 class Retrier(Node):

@@ -239,5 +239,5 @@ class Clock(Node):
 
 network = Network({name: Clock() for name in "abc"}, latency=0.1)
 """)
-    done = run("check timed.py --max-states 5")
+    done = run("check timed.py --max-states 5 --no-reduction")
     assert (done.returncode, "roamcheck hunt timed.py" in done.stdout) == (3, True)

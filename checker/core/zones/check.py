@@ -99,7 +99,8 @@ class TimedCheck(NetworkCheck):
         return most <= FEW_TICKS and not self.builder.system.learned.is_widened
 
     def end_trial(self) -> None:
-        self.is_trial, self.options = False, self.untried_options
+        self.is_trial = False
+        self.options = self.untried_options
 
     def attempt(self, model: Model) -> Result:
         if self.is_trial and not suits_zones(self, model):
@@ -116,7 +117,8 @@ class TimedCheck(NetworkCheck):
 
     def is_final(self, result: Result) -> bool:
         """Return whether no further stage is needed."""
-        stats, first = result.stats, self.options.first
+        stats = result.stats
+        first = self.options.first
         if result.exit_code in (ExitCode.INTERRUPTED, ExitCode.DISAGREES):
             return True
         # A search ends at an exception that it cannot get past.

@@ -11,8 +11,9 @@ from roamcheck.model.network import ALL
 
 def suits_zones(check: NetworkCheck, model: Model) -> bool:
     """Return whether zones can search a model, and could decide one of its properties."""
-    system, compiler = check.builder.system, check.builder.compiler
-    net, learned = system.network, system.learned
+    compiler = check.builder.compiler
+    net = check.builder.system.network
+    learned = check.builder.system.learned
     assert compiler is not None
     return (
         model_tick(model) is not None  # not if a `start` handler has raised

@@ -44,7 +44,8 @@ def with_zones(
     if is_stopped or (is_final(known) and not is_proved):
         return known, True
     exact = new_stage(check, known)
-    exact.uses_hulls, exact.hulls = False, hulls if is_proved else None
+    exact.uses_hulls = False
+    exact.hulls = hulls if is_proved else None
     try:
         latest = filled(exact.run(), known)
     except Unsupported, MemoryError:
@@ -62,7 +63,8 @@ def with_zones(
 
 def new_stage(check: NetworkCheck, known: Result) -> ZoneStage:
     """Return a stage with a builder of its own, since that records which code has run."""
-    system, options = check.builder.system, check.options
+    system = check.builder.system
+    options = check.options
     builder = NetworkBuilder(replace(system, learned=without_widening(system.learned) | FOR_ZONES))
     builder.record_reach()
     if options.max_states == system.default_max_states:

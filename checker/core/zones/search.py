@@ -28,7 +28,9 @@ class Raised(Exception):
     """A handler has raised the error's `__cause__` in `step`, under a `guard` of the `zone`."""
 
     def __init__(self, zone: Zone, guard: int, step: int) -> None:
-        self.zone, self.guard, self.step = zone, guard, step
+        self.zone = zone
+        self.guard = guard
+        self.step = step
 
 
 class ZoneSearch:

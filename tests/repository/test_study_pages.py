@@ -1,0 +1,187 @@
+"""The examples in the pages on a study of the papers' protocols run as quoted."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from doc_parts import asyncio_tutorial
+
+from roamcheck.checker.sweeps.stores.parquet import read_rows
+from roamcheck.model.papers.scenario import ASSUMPTIONS, MOVES, WORLDS, ScenarioError, from_data
+from roamcheck.spec.properties import PROPERTIES
+from support.manual import (
+    FENCED,
+    PAGES,
+    ROOT,
+    SHOWN_COMMAND,
+    assert_prints,
+    blocks_of,
+    copy_example,
+    follow_guide,
+    run_in_shell,
+    transcripts_of,
+)
+from support.tables import sample
+
+
+def assert_sweep_prints_what_is_quoted(page: str, folder: Path) -> None:
+    (block,) = blocks_of(page, "console")
+    for command, excerpt in SHOWN_COMMAND.findall(block.replace("\\\n", " ")):
+        assert_prints(f"{command} --master none", excerpt, folder)
+
+
+@pytest.mark.slow
+def test_the_guide_to_spark_quotes_its_grid_by_size(folder):
+    assert_sweep_prints_what_is_quoted("docs/guides/spark.md", folder)
+
+
+def quoted_sessions() -> Iterator[object]:
+    """Yield the blocks in which excerpts of the output follow each `$ command`."""
+    for page in ("docs/guides/hunts.md", "docs/guides/choosing.md"):
+        for number, block in enumerate(blocks_of(page, "text")):
+            yield pytest.param(block, id=f"{page}-{number}")
+
+
+@pytest.mark.parametrize("block", sample([*quoted_sessions()], rows=1))
+def test_commands_print_what_is_quoted(block, tmp_path):
+    if "babel.py" in block and "roamcheck init" not in block:
+        copy_example("babel.py", tmp_path)
+    for session in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]:
+        command, _, shown = session.partition("\n")
+        assert_prints(command, shown, tmp_path)
+
+
+DESIGN = PAGES["docs/guides/variants.md"]
+
+
+def design_transcripts() -> Iterator[object]:
+    """Yield each block of commands with their output, and the text of the guide before it."""
+    for block in FENCED.finditer(DESIGN):
+        if block[2].startswith("$ "):
+            command = block[2].splitlines()[0].removeprefix("$ ")
+            is_slow = command.startswith(("roamcheck compare", "roamcheck sweep", "pytest"))
+            marks = [pytest.mark.slow] if is_slow else []
+            yield pytest.param(DESIGN[: block.start()], block[2], id=command, marks=marks)
+
+
+def test_the_guide_to_variants_ends_with_the_code_of_its_example(tmp_path):
+    follow_guide(DESIGN, tmp_path)
+    example = (ROOT / "examples" / "variants" / "announce.py").read_text(encoding="utf-8")
+    _, code = example.replace("\n\n\n", "\n\n").split('"""\n\n')
+    assert (tmp_path / "mine.py").read_text(encoding="utf-8") == code
+
+
+def test_the_new_field_of_the_guide_to_variants_changes(tmp_path):
+    follow_guide(DESIGN, tmp_path)
+    with (tmp_path / "counted.py").open("a", encoding="utf-8") as file:
+        file.write("def unheard(i: Counting):\n    return i.heard == 0\n")
+        file.write("protocol = variant(protocol, always=[unheard])\n")
+    command = "roamcheck check client-then-broker --protocol counted.py"
+    assert_prints(command, "FAILED client-then-broker: unheard is violated", tmp_path)
+
+
+@pytest.mark.parametrize("file", ["resend.py", "repair.py", "expiry.py"])
+def test_a_variant_that_the_manual_presents_as_correct_passes_a_hunt(file, tmp_path):
+    shutil.copytree(ROOT / "examples" / "variants", tmp_path, dirs_exist_ok=True)
+    follow_guide(DESIGN, tmp_path)
+    assert_prints(f"roamcheck hunt {file} --brokers 2-5 --seeds 30 --first", "PASSED", tmp_path)
+
+
+@pytest.mark.parametrize(("before", "transcript"), [*design_transcripts()])
+def test_the_guide_to_variants_quotes_its_output(before, transcript, tmp_path):
+    follow_guide(before, tmp_path)
+    for command, excerpt in SHOWN_COMMAND.findall(transcript):
+        assert_prints(command, excerpt, tmp_path)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("is_corrected", "outcome"), [(False, "1 failed"), (True, "1 passed")])
+def test_the_gate_of_the_guide_to_variants_needs_its_correction(is_corrected, outcome, tmp_path):
+    follow_guide(DESIGN if is_corrected else asyncio_tutorial.EDIT.sub("", DESIGN), tmp_path)
+    process = run_in_shell("pytest -q -k subscribers_may_move", tmp_path)
+    assert outcome in process.stdout
+    assert ("a counterexample" in process.stdout) != is_corrected
+
+
+@pytest.mark.slow  # test_compare.py has smaller comparisons that break a scenario
+@pytest.mark.parametrize("is_edited", [False, True])
+def test_the_gate_of_the_guide_to_variants_catches_a_harmful_edit(is_edited, tmp_path):
+    follow_guide(DESIGN, tmp_path)
+    assert run_in_shell(re.search(r"roamcheck init .*", DESIGN)[0], tmp_path).returncode == 0
+    if is_edited:
+        idea = tmp_path / "idea.py"
+        deleted = re.search(r"delete `(.*?)`", DESIGN)[1]
+        idea.write_text(idea.read_text("utf-8").replace(deleted, ""), "utf-8")
+    outcome = "subscriber-follows-moved-broker … 1 failed" if is_edited else "1 passed"
+    assert_prints("pytest -q test_idea.py", outcome, tmp_path)
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        "--protocol mft-pubsub --world ideal",
+        pytest.param("--protocol mine.py --world real", marks=pytest.mark.slow),
+    ],
+)
+def test_the_failures_that_the_guide_to_variants_only_mentions_exist(options, tmp_path):
+    follow_guide(DESIGN, tmp_path)
+    command = f"roamcheck check --brokers 2-3 --kinds client-move --first {options}"
+    assert run_in_shell(command, tmp_path).returncode == 1
+
+
+def test_the_guide_to_the_suite_checks_its_invariant(tmp_path):
+    before, transcript = transcripts_of("suite")[0]
+    follow_guide(before, tmp_path)
+    ((command, excerpt),) = SHOWN_COMMAND.findall(transcript)
+    assert_prints(command, excerpt, tmp_path)
+
+
+@pytest.mark.slow
+def test_the_invariant_of_the_guide_to_the_suite_can_be_swept_on_spark(tmp_path):
+    pytest.importorskip("pyspark")
+    follow_guide(PAGES["docs/guides/suite.md"], tmp_path)
+    command = (
+        "roamcheck sweep --protocol hops.py --protocol hops.py:repaired"
+        " --property idle_link_agrees --brokers 4,8 --seeds 20 --out hops.d"
+    )
+    assert_prints(command, "FAILED your property idle_link_agrees is violated", tmp_path)
+    rows = [row for path in tmp_path.glob("hops.d/jobs/*.parquet") for row in read_rows(path)]
+    failed = {row["protocol"] for row in rows if row["failed_property"]}
+    assert failed == {"mft-pubsub+hops"}
+
+
+def test_the_documented_scenario_is_valid(tmp_path):
+    page = FENCED.findall(PAGES["docs/guides/scenarios.md"])
+    (example,) = [text for kind, text in page if kind == "toml" and text.startswith("format")]
+    (tmp_path / "shown.toml").write_text(example, encoding="utf-8")
+    process = run_in_shell("roamcheck check shown.toml --json -", tmp_path)
+    assert process.returncode in (0, 1), process.stderr
+    assert "warning" not in process.stderr
+
+
+@pytest.mark.parametrize("do", MOVES)
+def test_the_guide_to_scenarios_lists_the_keys_of_each_move(do):
+    (cell,) = re.findall(rf"^\|[^|]*`{do}`[^|]*\|(.*)\|$", PAGES["docs/guides/scenarios.md"], re.M)
+    required, _, optional = cell.partition("optionally")
+    required = required.replace("`subscriber` or `publisher`", "`client`")
+    assert tuple(re.findall(r"`(\w+)`", required)) == MOVES[do]
+    # The parser names all the keys of a move when it meets an unknown one.
+    keys = [key.replace("client", "subscriber") for key in MOVES[do]]
+    move = {"do": do, "unknown": 0} | dict.fromkeys(keys, "x")
+    with pytest.raises(ScenarioError) as error:
+        from_data({"format": "roamcheck-scenario/1", "name": "x", "moves": [move]}, "x")
+    listed = ["id", "do", "after", "when", *keys, *re.findall(r"`(\w+)`", optional)]
+    assert error.value.hint == f"keys are {', '.join(listed)}"
+
+
+def test_semantics_page_names_every_property_network_assumption_and_preset():
+    values = {f"`{value}`" for values in ASSUMPTIONS.values() for value in values}
+    assert {
+        name
+        for name in values | {f"`{name}`" for name in (*ASSUMPTIONS, *WORLDS, *PROPERTIES)}
+        if name not in PAGES["docs/semantics.md"]
+    } == set()

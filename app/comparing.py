@@ -8,7 +8,7 @@ import os
 from collections.abc import Callable
 from math import inf
 from time import monotonic
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.questions.comparisons import Compare
@@ -16,12 +16,14 @@ from roamcheck.checker.questions.sweeps import NO_SPARK
 from roamcheck.checker.support.storage.generated import write_generated
 from roamcheck.checker.support.storage.locks import exclusive
 from roamcheck.checker.support.storage.outputs import keeping_verdict
+from roamcheck.nodes.masking import masked
+lazy from roamcheck.checker.sweeps.comparison.result import Comparison
+lazy from roamcheck.checker.sweeps.comparison.stages import Stages
+lazy from roamcheck.checker.sweeps.comparison.verdict import judge
+lazy from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 
 from .sweep_setup import local_folder, require_extra
-
-if TYPE_CHECKING:
-    from roamcheck.checker.sweeps.comparison.result import Comparison
-from roamcheck.nodes.masking import masked
+lazy from .pages.sweeps.comparison_files import write_files
 
 LOG = logging.getLogger("roamcheck")
 
@@ -35,13 +37,6 @@ def run_comparison(question: Compare, on_progress: Callable[[str], None]) -> Com
     out = local_folder("--out", os.fspath(question.out or ""))
     assert out is not None
     require_extra(str(out), on_spark=question.on_spark)
-    # These modules need the optional dependencies that `require_extra` has just checked.
-    from roamcheck.checker.sweeps.comparison.stages import Stages
-    from roamcheck.checker.sweeps.comparison.verdict import judge
-    from roamcheck.checker.sweeps.runners.pipeline import sweep_session
-
-    from .pages.sweeps.comparison_files import write_files
-
     protocol: Any = question.target
     listed = question.scenarios or "bundled"
     targets = [listed] if isinstance(listed, str | os.PathLike) else listed

@@ -18,6 +18,11 @@ from roamcheck.nodes.masking import masking
 from .stepping import Session, State, Stored, outline
 
 
+def states_of(trace: Trace) -> tuple[State, ...]:
+    """Return the value of `Trace.states`."""
+    return tuple(TraceState(trace, position) for position in range(len(trace.steps) + 1))
+
+
 class TraceState(State):
     """The state after `position` steps of a trace."""
 

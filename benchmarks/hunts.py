@@ -28,9 +28,10 @@ from harness import RESULTS, ROOT, conditions, round_count, save_results
 from roamcheck import check, load
 from roamcheck.checker.core.system import System, Uses
 from roamcheck.checker.executions.paths import SampledRun
+from roamcheck.checker.hunts.sampling import hypothesis_guide  # noqa: F401  # so that no run pays for it
 from roamcheck.checker.hunts.sampling.live_runs import Memory, live_runs, sampling_of
 from roamcheck.checker.hunts.sampling.sampler import Sampler, StopSampling
-from roamcheck.checker.hunts.sampling.search import import_hypothesis_guide, run_strategy
+from roamcheck.checker.hunts.sampling.search import run_strategy
 from roamcheck.checker.support.options import SamplingOptions
 from roamcheck.model.interface import Model
 
@@ -194,7 +195,6 @@ def main() -> int:
         parser.error(f"unknown hunt {unknown[0]!r}; choose from {', '.join(HUNTS)}")
     if args.keep and args.names:
         parser.error("--keep needs all hunts")
-    import_hypothesis_guide()
     record = conditions(Hypothesis=version("hypothesis"))
     record |= {"seeds": args.seeds, "max_states": MAX_STATES, "hunts": {}, "gains": {}}
     searches = {}

@@ -36,6 +36,7 @@ from roamcheck.model.papers.scenario import Scenario, as_data
 from roamcheck.nodes.analysis.origins import is_user_path
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.learned import Learned
+lazy from roamcheck.checker.cluster.pickling import pickle_object
 
 if TYPE_CHECKING:
     from roamcheck.checker.cluster.pickling import PickledObject
@@ -251,8 +252,6 @@ def ship_object(value: object, strings: Iterable[str]) -> ShippedObject:
         return ShippedObject(
             uuid4().hex, pickled=None, original=value, error="shipping a function needs pyspark"
         )
-    from roamcheck.checker.cluster.pickling import pickle_object
-
     try:
         pickled = pickle_object(value, strings)
     except ShippingError as error:

@@ -6,27 +6,24 @@ serve ordinary nodes, and import their code on first use.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from roamcheck.nodes.interface import unmarked
 from roamcheck.nodes.runtime import Hooks
 from roamcheck.nodes.values.identity import is_same
 
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from .classes.lowering import ClassNodes
-    from .compiler.faults.base import Fault
-    from .compiler.timers import UntimedTimeouts
-    from .interface import Model, State, Step
-    from .network import Network
+lazy from .classes.lowering import ClassNodes
+lazy from .compiler.faults.base import Fault
+lazy from .compiler.faults.tcp import Tcp
+lazy from .compiler.timers import UntimedTimeouts
+lazy from .counters.growing_cycles import can_grow
+lazy from .interface import Model, State, Step
+lazy from .network import Network
 
 
 class ModelHooks(Hooks):
     def class_nodes(self, network: Network, merges_dicts: bool) -> ClassNodes:
         """Return the object that builds, restores and runs the network's mutable nodes."""
-        from .classes.lowering import ClassNodes
-
         return ClassNodes(network, merges_dicts)
 
     def has_risen(self, first: State, last: State) -> bool:
@@ -38,18 +35,12 @@ class ModelHooks(Hooks):
 
     def can_repeat(self, model: Model, steps: Sequence[Step], first: State, last: State) -> bool:
         """Return whether `steps`, from `first` to a different state `last`, can repeat forever."""
-        from .counters.growing_cycles import can_grow
-
         return can_grow(model, steps, first, last)
 
     def timeouts(self) -> type[UntimedTimeouts]:
         """Return the class that builds the steps of a node's timers in an untimed network."""
-        from .compiler.timers import UntimedTimeouts
-
         return UntimedTimeouts
 
     def tcp(self) -> type[Fault]:
         """Return the class that adds the slots and steps of `transport="tcp"` to the model."""
-        from .compiler.faults.tcp import Tcp
-
         return Tcp

@@ -8,10 +8,9 @@ event is sent. The checker also cannot tell which moves make up a client's hand-
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-if TYPE_CHECKING:
-    from .network import Network
+lazy from .network import Network
 
 Call = tuple[str, ...]  # a move, as the name of its function and then the arguments
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+lazy from difflib import get_close_matches
+
 from .errors import UsageError
 from .warning_codes import Code
 
@@ -29,7 +31,5 @@ def accepted_label(entry: object) -> str:
 
 
 def nearest(name: str) -> str:
-    from difflib import get_close_matches  # slow to import
-
     choices = [code.value for code in Code if code not in UNFINISHED]
     return get_close_matches(name.lower(), choices, n=1, cutoff=0)[0]

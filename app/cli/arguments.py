@@ -19,6 +19,8 @@ from roamcheck.checker.support.storage.outputs import PAGE, PLOT, RESULTS, TRACE
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.quoting import printable
 
+lazy from .variants import with_protocol_options
+
 VARIANTS = "roamcheck.variants"  # the key in click's `context.meta` of several variants' files
 OUTPUT_FILES = {"--json": RESULTS, "--html": PAGE, "--plot": PLOT, "--trace": TRACE}
 
@@ -98,8 +100,6 @@ def prepared(command: click.Command, words: Sequence[str]) -> list[str]:
     models = values.get("models")
     models = models if isinstance(models, tuple) else ()  # click has a marker for "none"
     if variants := [each for each in models if is_variant(each)]:
-        from .variants import with_protocol_options
-
         words = with_protocol_options(command, words, variants, values)
         if "protocol" in values:
             values["protocol"] = [*variants, *values["protocol"]]

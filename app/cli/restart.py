@@ -10,15 +10,15 @@ import sys
 from contextlib import suppress
 
 from roamcheck.checker.support.hash_seed import VARIABLE, hash_seed, is_seed
+lazy from roamcheck.checker.counterexamples.traces.stored.folder import read_header
+lazy from roamcheck.checker.support.storage.files import FileError, read_text
+lazy from roamcheck.checker.support.windows import run_instead
 
 LAUNCHER = "roamcheck.app.cli.launcher"
 
 
 def restart_for_trace(path: str) -> None:
     """Restart under the hash seed that a trace records."""
-    from roamcheck.checker.counterexamples.traces.stored.folder import read_header
-    from roamcheck.checker.support.storage.files import FileError, read_text
-
     with suppress(FileError):  # the command reports the error later, after checking its options
         restart_under(str(read_header(read_text(path)).get("hash_seed")))
 
@@ -41,8 +41,6 @@ def restart_under(seed: str) -> None:
     if arguments != sys.orig_argv[1:] or os.environ.get(VARIABLE) != seed:
         with suppress(OSError):
             if os.name == "nt":
-                from roamcheck.checker.support.windows import run_instead
-
                 run_instead([sys.executable, *arguments], environment)
             os.execve(sys.executable, [sys.executable, *arguments], environment)
 

@@ -17,15 +17,16 @@ from dataclasses import dataclass
 from io import BytesIO, StringIO
 from pathlib import Path
 from string import ascii_letters
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from matplotlib.figure import Figure
+lazy from matplotlib.font_manager import findfont, get_font
+lazy from matplotlib.text import Text
 
 from roamcheck.checker.support.extras import install_hint
 from roamcheck.checker.support.storage.generated import remove_generated, write_generated
 from roamcheck.checker.support.text import escape_controls
 from roamcheck.nodes.errors import EngineSetupError
-
-if TYPE_CHECKING:
-    from matplotlib.figure import Figure
 
 Cell = str | float | None
 Table = Sequence[Sequence[Cell]]  # the first row names the columns
@@ -191,7 +192,7 @@ def own_style() -> AbstractContextManager[None]:
     They are restored on exit, for the user's other plots. Raises EngineSetupError.
     """
     try:
-        from matplotlib import rc_context, rcParamsDefault
+        from matplotlib import rc_context, rcParamsDefault  # may be missing or misconfigured
     except ModuleNotFoundError:
         raise EngineSetupError(f"figures need matplotlib: {install_hint('sweeps')}") from None
     except ValueError as error:  # importing Matplotlib reads MPLBACKEND and matplotlibrc
@@ -239,9 +240,6 @@ def saved(figure: Figure, extension: str, omitted: Mapping[str, None] | None = N
 
 def spell_missing_glyphs(figure: Figure) -> None:
     """Replace each character that the font lacks by its code point, instead of a blank box."""
-    from matplotlib.font_manager import findfont, get_font
-    from matplotlib.text import Text
-
     known = {ord("\n"), *get_font(findfont("DejaVu Sans")).get_charmap()}
 
     def spelled(label: Text) -> str:

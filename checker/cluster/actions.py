@@ -19,6 +19,8 @@ from time import monotonic, sleep
 from typing import Any
 from uuid import uuid4
 
+lazy from pyspark import InheritableThread
+
 from roamcheck.checker.support.interrupts import check_interrupt, defer_interrupts
 from roamcheck.nodes.errors import EngineSetupError
 
@@ -65,8 +67,6 @@ class ClassicJobs:
 
     def new_thread(self, target: Callable[[], None]) -> threading.Thread:
         """Return an unstarted thread that inherits the caller's Spark local properties."""
-        from pyspark import InheritableThread
-
         return InheritableThread(target=target, session=self.session, daemon=True)
 
     @contextmanager

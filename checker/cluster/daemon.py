@@ -10,6 +10,12 @@ from contextlib import suppress
 from functools import cache
 from importlib import import_module
 
+lazy from pyspark.daemon import manager
+
+lazy from roamcheck.native import is_built
+
+lazy from .failures import package_versions
+
 PRELOADED_MODULES = (
     "pyarrow.parquet",
     "pyspark.worker",
@@ -28,10 +34,6 @@ def warm_up_worker() -> None:
 
     `gc.freeze` hides its objects from the garbage collection that Spark runs after every task.
     """
-    from roamcheck.native import is_built
-
-    from .failures import package_versions
-
     package_versions()  # hash the sources as they were imported, not as they may be later
     if is_built():
         import_module("roamcheck.checker.engines.compiled.engine")
@@ -41,8 +43,6 @@ def warm_up_worker() -> None:
 
 def main() -> None:
     """Preload the engine, then run PySpark's worker daemon."""
-    from pyspark.daemon import manager
-
     # Preloading is optional: PySpark's internal modules vary between versions, and a task can
     # report a missing dependency while a dead daemon cannot.
     for name in PRELOADED_MODULES:

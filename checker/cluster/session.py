@@ -14,9 +14,12 @@ from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 from urllib.parse import urlsplit
 from uuid import uuid4
+
+lazy from pyspark import SparkConf, SparkContext
+lazy from pyspark.sql import SparkSession as SparkSession
 
 from roamcheck.checker.support.extras import install_hint
 from roamcheck.checker.support.interrupts import defer_interrupts
@@ -29,9 +32,6 @@ from roamcheck.nodes.masking import hide
 from .failures import summarize_error
 from .gateway import Gateway, Site, read_site
 from .submit_args import VARIABLE, SubmitArgs, note_unused, read_submit_args
-
-if TYPE_CHECKING:
-    from pyspark.sql import SparkSession as SparkSession
 
 DEFAULT_MASTER = "local[*]"
 MAX_TASK_ATTEMPTS = 4
@@ -167,6 +167,7 @@ def connect_session(url: str, properties: Mapping[str, str]) -> Iterator[SparkSe
         variables = {"SPARK_CONNECT_MODE_ENABLED": "1", "SPARK_REMOTE": url}
         stack.enter_context(temporary_environment(variables))
         try:
+            # Its dependencies may be missing.
             from pyspark.sql.connect.session import SparkSession as ConnectSession
         except ImportError:
             raise EngineSetupError(
@@ -197,8 +198,6 @@ def classic_session(
     fast_start: bool,
 ) -> Iterator[SparkSession]:
     """Yield a new session. Without a `site`, spark-submit has started and configured the JVM."""
-    from pyspark import SparkConf, SparkContext
-
     if site is None:
         SparkContext._ensure_initialized()  # connects, so that SparkConf sees the JVM's properties
     given = {**(site.properties if site else dict(SparkConf().getAll())), **overrides}
@@ -241,9 +240,6 @@ def start_session(master: str, settings: dict[str, Any], gateway: Gateway | None
 
     This may set PYSPARK_PYTHON, which the caller restores.
     """
-    from pyspark import SparkConf, SparkContext
-    from pyspark.sql import SparkSession
-
     try:
         with defer_interrupts(), preserve_sigint_handler(), warnings.catch_warnings():
             warnings.simplefilter("ignore")
@@ -314,8 +310,6 @@ def stop_session(session: SparkSession) -> None:
 
 def reset_gateway() -> None:
     """Drop PySpark's cached connection to the JVM."""
-    from pyspark import SparkContext
-
     with suppress(Exception):
         if SparkContext._gateway is not None:
             SparkContext._gateway.shutdown()

@@ -14,6 +14,13 @@ from roamcheck.checker.support.storage.locks import exclusive
 from roamcheck.checker.support.storage.sources import version
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import RebuildModel, UsageError
+lazy from roamcheck.checker.engines.compiled.storage.manifest import LOGS, MANIFEST, read_checkpoint
+lazy from roamcheck.checker.engines.compiled.storage.store import StoreError
+lazy from roamcheck.checker.support.storage.branch_limits import (
+    as_branch_limits,
+    from_branch_limits,
+)
+lazy from roamcheck.checker.support.storage.generated import move_aside
 
 from .system import ModelBuilder
 
@@ -25,8 +32,6 @@ def checkpoint_inputs(
     builder: ModelBuilder, model: Model, reduce: bool, bits: int
 ) -> dict[str, Any]:
     """Return everything that the stored states depend on."""
-    from roamcheck.checker.support.storage.branch_limits import as_branch_limits
-
     system = builder.system
     return {
         "version": version(),
@@ -44,8 +49,6 @@ def checkpoint_file(options: EngineOptions) -> Path | None:
     """Return the manifest in the checkpoint folder, or None if there is none."""
     if options.checkpoint is None:
         return None
-    from roamcheck.checker.engines.compiled.storage.manifest import MANIFEST
-
     path = Path(options.checkpoint) / MANIFEST
     return path if path.exists() else None
 
@@ -53,9 +56,6 @@ def checkpoint_file(options: EngineOptions) -> Path | None:
 def stored_checkpoint(options: EngineOptions) -> dict[str, Any]:
     """Return the contents of the checkpoint's manifest; empty if it is missing or damaged."""
     if (path := checkpoint_file(options)) is not None:
-        from roamcheck.checker.engines.compiled.storage.manifest import read_checkpoint
-        from roamcheck.checker.engines.compiled.storage.store import StoreError
-
         with suppress(FileError, StoreError):  # the engine reports a damaged checkpoint
             return read_checkpoint(path)[1]
     return {}
@@ -77,8 +77,6 @@ def prepare_checkpoint(builder: ModelBuilder, options: EngineOptions, is_local: 
             " 'package.module:function' instead of an object"
         )
     if checkpoint_file(options) is not None:
-        from roamcheck.checker.support.storage.branch_limits import from_branch_limits
-
         limits = stored_checkpoint(options).get("about", {}).get(BRANCHING) or {}
         builder.system = system.with_learned(from_branch_limits(limits))
     elif options.resume:
@@ -91,9 +89,6 @@ def claimed_checkpoint(options: EngineOptions) -> Iterator[None]:
 
     A new search empties its logs, so files that have their names are first moved to a subfolder.
     """
-    from roamcheck.checker.engines.compiled.storage.manifest import LOGS
-    from roamcheck.checker.support.storage.generated import move_aside
-
     assert options.checkpoint is not None
     if "://" in str(options.checkpoint):  # a URI is no folder
         yield

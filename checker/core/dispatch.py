@@ -20,8 +20,13 @@ from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.verdict import RECURRENCE_KINDS, Exploration, Progress
 from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.nodes.errors import UsageError
+lazy from roamcheck.checker.engines.compiled.checkpoint import Checkpoint
+lazy from roamcheck.checker.engines.symmetry.reduction import as_reduced
+lazy from roamcheck.checker.verdicts import vacuity
 
 from .system import ModelBuilder
+lazy from .checkpoints import checkpoint_inputs
+lazy from .networks.observations import Observations
 
 type Observer = Callable[[Progress], None]
 type Explore = Callable[..., Exploration]
@@ -64,13 +69,9 @@ def explore(
         context=context,
     )
     if context.symmetry is not None:
-        from roamcheck.checker.engines.symmetry.reduction import as_reduced
-
         # Symmetry reduction is not combined with partial-order reduction.
         return as_reduced(search(model, reduce=False), model, context.symmetry)
     if model.semantics.declares_premises:
-        from roamcheck.checker.verdicts import vacuity
-
         return vacuity.explore_with_vacuity(search, model)
     return search(model)
 
@@ -105,11 +106,6 @@ class TabledEngine(Engine):
             if flags := [flag for flag in options.kernel_flags() if flag != "--debug"]:
                 raise UsageError(f"{flags[0]} has no effect when {recurrent[0]} is checked")
         elif options.checkpoint is not None:
-            from roamcheck.checker.engines.compiled.checkpoint import Checkpoint  # loads numpy
-
-            from .checkpoints import checkpoint_inputs
-            from .networks.observations import Observations
-
             # The native search reduces only if the model declares which steps are independent.
             is_reduced = reduce and model.semantics.declares_independence
             inputs = checkpoint_inputs(builder, model, is_reduced, options.fingerprint_bits)

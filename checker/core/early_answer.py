@@ -7,21 +7,19 @@ one that is provably infinite stops sooner.
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.stats import ANSWERED_EARLY
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import AbandonSearch
+lazy from roamcheck.checker.verdicts.diagnosis import Diagnosis
 
 from .check import Check
 from .dispatch import Observer
 from .networks.system import NetworkSystem
 from .results.result import Result
-
-if TYPE_CHECKING:
-    from roamcheck.checker.verdicts.diagnosis import Diagnosis
+lazy from .diagnosis.explain import MIN_EFFORT, diagnose
 
 # A search first looks for exceptions in this many states. Most finite models end sooner, and so are
 # never diagnosed.
@@ -93,8 +91,6 @@ class EarlyAnswer:
         if not isinstance(system, NetworkSystem):
             return False
         if self.diagnosis is None:
-            from .diagnosis.explain import MIN_EFFORT, diagnose  # slow to import
-
             # Exceptions are excluded by a constraint, which would spoil the proof. A cycle that is
             # found without it raises nothing, and so is in both models.
             system = replace(system, excluded_failures=())

@@ -7,6 +7,8 @@ from typing import Any
 
 from roamcheck.model.compiler.predicates.properties import function_label
 
+lazy from .function_matching import name_among
+
 type PropertyName = str | Callable[..., Any]  # a name, or the property's function
 
 
@@ -17,8 +19,6 @@ class FunctionName(str):
 
     def among(self, declared: Mapping[str, tuple[object, Any]]) -> str:
         """Return the function's name in `declared`, which has each property's kind and function."""
-        from .function_matching import name_among  # no command needs it
-
         return name_among(self.function, declared)
 
     def __reduce__(self) -> tuple[Any, ...]:

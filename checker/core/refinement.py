@@ -16,7 +16,7 @@ from contextlib import contextmanager
 from dataclasses import field, replace
 from itertools import combinations, combinations_with_replacement, product
 from math import gcd
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 from roamcheck.checker.counterexamples.traces.widened import ImpossibleTiming
 from roamcheck.checker.engines import auto
@@ -37,15 +37,12 @@ from roamcheck.nodes.errors import RebuildModel, ReplayMismatch, RoamcheckError
 from roamcheck.nodes.learned import RebuildWith
 from roamcheck.nodes.support.records import record
 from roamcheck.nodes.violation import Violation
+lazy from roamcheck.checker.core.diagnosis.explain import impossible_growth
 
 from .networks.buildable import BuildableNetwork
 from .results.replay import Execution, build_trace
 from .results.result import PropertyResult, Result
 from .system import ModelBuilder
-
-if TYPE_CHECKING:
-    from roamcheck.checker.verdicts.conflict import Duration
-
 
 # A widened search is interrupted for a finer scale only once it has this many states. A smaller
 # search is left to finish, since it may decide other properties.
@@ -211,8 +208,6 @@ class Refinement:
 
     def scale_without_growth(self) -> Scale | None:
         """Return a finer scale if the model seems to grow only because it is widened."""
-        from roamcheck.checker.core.diagnosis.explain import impossible_growth
-
         system = self.builder.system
         assert isinstance(system, BuildableNetwork)
         conflict = impossible_growth(system)

@@ -33,6 +33,7 @@ from .unstated import (
     TRANSPORT,
     Assumption,
 )
+lazy from .diagnosis.connections import piles_up_connections
 
 GROWTH = 20  # a second search stops at this many times the size of the first
 # But it may always take this many states, which cost a few seconds.
@@ -98,8 +99,6 @@ def brief_limit(first: Result, trial: Trial, system: NetworkSystem) -> int | Non
     """Return the states that a second search may take if it surely cannot end, or else None."""
     if trial.assumption != TRANSPORT or not system.runtime.has_cheap_states:
         return None
-    from .diagnosis.connections import piles_up_connections  # slow to import
-
     if not piles_up_connections(TRANSPORT.dropped_from(system)):
         return None
     least, most = BRIEF_STATES

@@ -13,7 +13,6 @@ from __future__ import annotations
 from collections.abc import Collection
 from functools import reduce
 from operator import xor
-from typing import TYPE_CHECKING
 
 import numpy as np
 import pyarrow.parquet as pq
@@ -28,9 +27,7 @@ from roamcheck.checker.engines.compiled.termination import Cycles, classify_cycl
 from .files import Change, read_frontier
 from .task_errors import raise_reported
 from .tasks import EdgeScan, partition_of
-
-if TYPE_CHECKING:
-    from .frontier import DistributedSearch
+lazy from .frontier import DistributedSearch
 
 # The scan for edges skips a state if no reversible change applies to it. This test is made only if
 # there are at most this many such changes.

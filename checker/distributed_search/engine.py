@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from importlib.util import find_spec
 from pathlib import Path
 from time import monotonic
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 
@@ -41,13 +41,15 @@ from roamcheck.checker.verdicts.verdict import (
 )
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import EngineSetupError, RebuildModel
+lazy from roamcheck.checker.cluster.session import is_connect, spark_session
 
 from .codec import CorruptDataError
 from .replica import ModelFactory, Replica
-
-if TYPE_CHECKING:
-    from .frontier import DistributedSearch
-    from .jobs import SparkCluster
+lazy from .cycles import check_cycles
+lazy from .files import DistributedManifest
+lazy from .frontier import DistributedSearch
+lazy from .jobs import SETTINGS, SparkCluster
+lazy from .liveness import check_on_driver, required_bytes
 
 NO_RECURRENCE = "--engine spark does not check recurrence or stabilization; use --engine tabled"
 
@@ -68,13 +70,9 @@ class SparkOptions:
 @contextmanager
 def open_cluster(options: SparkOptions) -> Iterator[SparkCluster]:
     """Start Spark, or borrow the active session. Raises EngineSetupError."""
-    from roamcheck.checker.cluster.session import is_connect, spark_session
-
     for package in ("pyspark", "pyarrow"):
         if find_spec(package) is None:
             raise EngineSetupError(f"{package} is not installed; {install_hint('spark')}")
-    from .jobs import SETTINGS, SparkCluster
-
     with ExitStack() as stack:
         with defer_interrupts():  # Py4J prints a long traceback if interrupted
             session = stack.enter_context(
@@ -116,9 +114,6 @@ def explore(
     options = options or SparkOptions()
     with ExitStack() as stack:
         cluster = cluster or stack.enter_context(open_cluster(options))
-        from .files import DistributedManifest  # these modules need pyarrow
-        from .frontier import DistributedSearch
-
         folder = options.folder or stack.enter_context(scratch())
         search = DistributedSearch(
             Replica(model, builder, context),
@@ -173,9 +168,6 @@ def check_liveness(search: DistributedSearch, is_exhausted: bool) -> Cycles | Un
     expanded. A user's model is also checked on a partial graph. Returns Unknown if the driver lacks
     the memory.
     """
-    from .cycles import check_cycles
-    from .liveness import check_on_driver, required_bytes
-
     if search.model.semantics.has_move_budget:
         return check_cycles(search) if is_exhausted else no_cycles()
     # A step raised, or the user asked to stop at the first violation: the outcome is decided.

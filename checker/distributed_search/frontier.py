@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain
 from time import monotonic
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from uuid import uuid4
 
 import numpy as np
@@ -53,9 +53,7 @@ from .replica import NONDETERMINISM_HINT, ModelFactory, Replica
 from .task_errors import raise_reported
 from .tasks import LevelJob, Report, partition_of
 from .values import SerializedValue, SharedValues
-
-if TYPE_CHECKING:
-    from .jobs import SparkCluster
+lazy from .jobs import SparkCluster
 
 LABEL_LIMIT = 1 << 63  # exclusive
 

@@ -7,7 +7,9 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from pathlib import Path
 from tempfile import NamedTemporaryFile
-from typing import TYPE_CHECKING
+
+lazy import pyarrow as pa
+lazy from pyspark.sql import DataFrame, SparkSession
 
 from roamcheck.checker.cluster.actions import run_with_progress, task_slots
 from roamcheck.checker.cluster.failures import SparkJobError, package_versions
@@ -27,11 +29,6 @@ from .tasks import (
     warm_up_executor,
 )
 from .values import SerializedValue, unpack_values
-
-if TYPE_CHECKING:
-    import pyarrow as pa
-    from pyspark.sql import DataFrame, SparkSession
-
 
 # Tuning for a session that roamcheck starts. The results do not depend on it.
 SETTINGS = {

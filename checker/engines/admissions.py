@@ -7,14 +7,10 @@ object when a listed step leads to a state within the bounds.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from roamcheck.nodes.values.identity import ExactTuple
+lazy from roamcheck.model.compiler.cut_offs import CutOffs
 
 from .liveness.graph import PRUNED, Search
-
-if TYPE_CHECKING:
-    from roamcheck.model.compiler.cut_offs import CutOffs
 
 
 class Admissions:

@@ -7,14 +7,12 @@ One check may run several searches, for example after it rebuilds the model. Thr
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, NamedTuple, Protocol, cast
+from typing import NamedTuple, Protocol, cast
 
 from roamcheck.checker.verdicts.recorder import NO_RECORDER, PathRecorder
+lazy from roamcheck.model.compiler.cut_offs import CutOffs
 
-if TYPE_CHECKING:
-    from roamcheck.model.compiler.cut_offs import CutOffs
-
-    from .normal_form import NormalForm
+lazy from .normal_form import NormalForm
 
 Row = tuple[int, ...]  # a state, as one value id per slot
 

@@ -143,8 +143,9 @@ def explore_compiled(
     If `hand_back_after` is set, the search may raise TooNarrow beyond that depth.
     """
     context.recorder.publish(is_urgent=True)  # the new engine takes time to refind the violations
-    with defer_interrupts():  # an interrupted import would leave NumPy half loaded
-        from .compiled import engine as compiled  # slow to import
+    with defer_interrupts():
+        # Import here, since an interrupted import would leave NumPy half loaded.
+        from .compiled import engine as compiled
         from .compiled.tables.value_table import Memos
     if search is not None:
         keywords["memos"] = Memos(search, search.predicates)

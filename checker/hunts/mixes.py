@@ -12,7 +12,7 @@ from operator import ne
 from random import Random
 
 from roamcheck.checker.hunts.sampling.mixes import DIGIT_BITS
-from roamcheck.checker.hunts.sampling.search import import_hypothesis_guide
+lazy from roamcheck.checker.hunts.sampling import hypothesis_guide
 
 BLOCK_EXAMPLES = 32  # the examples that Hypothesis draws for one block
 BLOCK_SEEDS = 128 * BLOCK_EXAMPLES  # drawing an example costs a few runs, so seeds share them
@@ -49,6 +49,5 @@ def drawn_mixes(block_number: int, length: int) -> list[Sequence[int]]:
         if all(sum(map(ne, mix, earlier)) > length // 2 for earlier in mixes):
             mixes.append(mix)
 
-    guide = import_hypothesis_guide()
-    guide.draw_mixes(keep_if_new, Random(block_number), length, BLOCK_EXAMPLES)
+    hypothesis_guide.draw_mixes(keep_if_new, Random(block_number), length, BLOCK_EXAMPLES)
     return mixes

@@ -11,7 +11,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass, fields, replace
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from roamcheck import native
 from roamcheck.checker.core.audit.lockstep import MAX_LENGTH, Claims
@@ -45,9 +44,8 @@ from .rates import Loss, format_loss
 from .result import NOTHING_KNOWN, ProbabilityResult, PropertyProbability
 from .search import LossSearch
 from .unstated import with_assumptions_tried
-
-if TYPE_CHECKING:
-    from .estimates import Estimates
+lazy from .estimates import Estimates
+lazy from .graph import LossGraph
 
 # `reduce` has no effect.
 OPTIONS = ("max_states", "max_depth", "max_memory", "reduce", "audit", "strict", "accept")
@@ -295,9 +293,6 @@ class AnalysisRun:
 
     def current_estimates(self) -> Estimates:
         """Return the solver of the states that have been expanded so far."""
-        from .estimates import Estimates  # needs the native extension
-        from .graph import LossGraph
-
         if self.estimates is None or self.estimates.graph.count < len(self.search.expanded):
             self.estimates = None  # free the previous one first
             self.report("analysing the graph")

@@ -24,6 +24,10 @@ from roamcheck.model.compiler.moves import MOVE_SUFFIX
 from roamcheck.model.interface import Disabled, Model, State, Step, fire, step_input
 from roamcheck.nodes.sends import Close, Open
 from roamcheck.nodes.values.added_fields import without_unhashed
+lazy from roamcheck.spec.messages import Filters
+
+lazy from .aodv_corrections import CORRECTION, former_aodv_state
+lazy from .scenario_traces import FILTERS_VERSION, LISTED_FILTERS
 
 CROSSING = "a dial that crosses another one makes a second connection, and is no longer dropped"
 SILENCE = "a partition times out only the end of a connection that awaits an acknowledgement"
@@ -138,12 +142,6 @@ def former_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
 
 def former_protocol_states(executed: TraceStep) -> Iterator[tuple[State, str]]:
     """Do as `former_states`, for the fixes in the bundled protocols that a network may run."""
-    # Slow to import.
-    from roamcheck.spec.messages import Filters
-
-    from .aodv_corrections import CORRECTION, former_aodv_state
-    from .scenario_traces import FILTERS_VERSION, LISTED_FILTERS
-
     model = executed.model
     step = executed.step
     if (former := former_aodv_state(model, step, executed.before)) is not None:

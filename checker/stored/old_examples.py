@@ -14,7 +14,6 @@ from functools import partial
 from itertools import accumulate, count, cycle, takewhile
 from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING
 from unittest import SkipTest
 
 from hypothesis import Phase
@@ -31,9 +30,7 @@ from roamcheck.checker.hunts.sampling.hypothesis_calls import (
 from roamcheck.checker.hunts.sampling.random_walks import weight_groups
 from roamcheck.checker.hunts.sampling.sampler import Sampler
 from roamcheck.checker.hunts.sampling.weights import LazyWeights, Periods, constant
-
-if TYPE_CHECKING:
-    from roamcheck.checker.hunts.sampling.live_runs import LiveRuns
+lazy from roamcheck.checker.hunts.sampling.live_runs import LiveRuns
 
 WEIGHTS = (1, 4, 16, 64, 0)  # 0: taken only when nothing else is enabled
 # A run on the user's own node objects is stored as this many bits, one per byte, and then its seed.

@@ -12,14 +12,15 @@ import re
 import sys
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
+lazy from importlib import metadata
+lazy from importlib.metadata import Distribution
+lazy from urllib.parse import urlsplit
+lazy from urllib.request import url2pathname
 
 from roamcheck.nodes.errors import EngineSetupError, require_ctypes
 
 from .windows import program_command
-
-if TYPE_CHECKING:
-    from importlib.metadata import Distribution
 
 Extra = Literal["guides", "sweeps", "spark"]
 # The module that shows that an extra is installed.
@@ -35,8 +36,6 @@ def require_z3(feature: str) -> None:
 
 def install_hint(extra: Extra) -> str:
     """Return how to add an extra to this installation."""
-    from importlib import metadata  # slow to import
-
     try:
         command = install_command(extra, metadata.distribution("roamcheck"), Path(sys.prefix))
     except metadata.PackageNotFoundError:
@@ -67,9 +66,6 @@ def install_command(extra: Extra, distribution: Distribution, prefix: Path) -> l
 
 def source_arguments(distribution: Distribution, extras: str) -> list[str]:
     """Return the arguments that install the same source with `extras`; empty if it is gone."""
-    from urllib.parse import urlsplit
-    from urllib.request import url2pathname
-
     try:
         origin = json.loads(distribution.read_text("direct_url.json") or "{}")
         url = origin["url"]

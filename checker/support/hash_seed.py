@@ -6,6 +6,7 @@ Keep this module quick to import. Every command loads it, and may then restart w
 import os
 import sys
 from functools import cache
+lazy import ctypes
 
 VARIABLE = "PYTHONHASHSEED"
 RANDOM = "random"
@@ -38,8 +39,6 @@ def is_in_effect(seed: int) -> bool:
         seed = (seed * 214_013 + 2_531_011) % SEED_COUNT
         expected.append((seed >> 16) & 0xFF)
     try:
-        import ctypes
-
         key = (ctypes.c_ubyte * len(expected)).in_dll(ctypes.pythonapi, "_Py_HashSecret")
     except ImportError, ValueError:  # this build hides the key
         return not sys.flags.ignore_environment

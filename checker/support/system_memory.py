@@ -112,8 +112,8 @@ def resident() -> int:
     with suppress(OSError), open("/proc/self/statm", "rb") as file:
         return int(file.read().split()[1]) * mmap.PAGESIZE
     try:
-        import resource
-    except ImportError:  # Windows
+        import resource  # Windows has none
+    except ImportError:
         return 0
     peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     return peak if sys.platform == "darwin" else peak << 10  # bytes on macOS, otherwise KiB

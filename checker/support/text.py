@@ -11,6 +11,8 @@ from textwrap import wrap
 
 from roamcheck.nodes.masking import masked, secret_values, split_at_names
 
+lazy from .windows import powershell_word
+
 GLUE = "\U0010fffd"  # a private character, one column wide, at which no line is wrapped
 ITEM = "  - "  # begins a line of a list
 # Control characters, line separators, bidirectional overrides, and what UTF-8 or XML cannot hold.
@@ -118,8 +120,6 @@ def shell_command(*words: object) -> str:
     """
     texts = map(masked, as_typed(words))
     if os.name == "nt":
-        from .windows import powershell_word
-
         return " ".join(map(powershell_word, texts))
     return " ".join(map(_posix_word, texts))
 

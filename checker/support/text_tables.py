@@ -4,6 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
+lazy from rich.cells import cell_len
+lazy from rich.console import Console
+lazy from rich.table import Table
+lazy from rich.text import Text
+
 from roamcheck.nodes.masking import masked
 
 from .text import GLUE, escape_controls, unbroken, wrap_words
@@ -29,12 +34,6 @@ def format_table(
     """
     if not rows:
         return []
-    # Slow to import, and most checks print no table.
-    from rich.cells import cell_len
-    from rich.console import Console
-    from rich.table import Table
-    from rich.text import Text
-
     cells = [[unbroken(masked(escape_controls(cell))) for cell in row] for row in (columns, *rows)]
     table = Table(box=None, padding=(0, GAP, 0, 0), pad_edge=False, header_style="")
     least = -GAP

@@ -8,6 +8,8 @@ import shlex
 import signal
 import sys
 from typing import NoReturn
+lazy from glob import escape, glob
+lazy from subprocess import Popen
 
 from roamcheck.nodes.errors import UsageError
 
@@ -34,8 +36,6 @@ def relative_path(path: str | os.PathLike[str], start: str | os.PathLike[str] = 
 
 def run_instead(command: list[str], environment: dict[str, str]) -> NoReturn:
     """Run a command, and exit with its code. On Windows, `os.execve` would exit at once with 0."""
-    from subprocess import Popen
-
     child = Popen(command, env=environment, close_fds=False)
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the console sends Ctrl-C to the child too
     sys.exit(child.wait())
@@ -68,8 +68,6 @@ def expand_wildcards(arguments: list[str]) -> list[str]:
     This is safe because no Windows file name contains `*`. Click's own expansion is not used, since
     it would also change `~`, `$x` and `[1]`.
     """
-    from glob import escape, glob
-
     expanded = []
     for argument in arguments:
         pattern = "*".join(map(escape, argument.split("*")))

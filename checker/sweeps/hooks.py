@@ -5,18 +5,14 @@ That option runs a program under schedules that differ from its default one.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.runtime import Hooks
+lazy from roamcheck.checker.core.system import System
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from roamcheck.checker.core.system import System
-
-    from .runners.answers import SweptSearch
-    from .stores.store import Store
+lazy from .runners.answers import SweptSearch
+lazy from .stores.store import Store
 
 
 class SweepHooks(Hooks):

@@ -7,16 +7,14 @@ window size, that no state came near. Two warnings that several commands give ar
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import Literal, NamedTuple
 
 from roamcheck.checker.support.facts import Coverage
 from roamcheck.model.interface import Property
 from roamcheck.nodes.analysis.origins import short_path
 from roamcheck.nodes.support.records import record
 from roamcheck.nodes.warning_codes import Code, CodedWarning
-
-if TYPE_CHECKING:
-    from roamcheck.nodes.limits.reading import Limit
+lazy from roamcheck.nodes.limits.reading import Limit
 
 MAX_SHOWN = 8  # the most entries in the text report; JSON lists all
 

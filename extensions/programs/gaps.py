@@ -16,17 +16,15 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Iterator
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from roamcheck.nodes.class_node import reachable
 from roamcheck.programs.segments import Segment
+lazy from roamcheck.model.classes.calls import NodeDefinition
 
 from .runtime.discarded import COPIES
 from .runtime.hashes import ONE_ORDER
 from .runtime.precision import Precision, precision_of
-
-if TYPE_CHECKING:
-    from roamcheck.model.classes.calls import NodeDefinition
 
 
 class FirstAnswer(NamedTuple):

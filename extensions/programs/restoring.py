@@ -54,6 +54,7 @@ from .kinds import is_program_class
 from .runtime.discarded import COPIES
 from .runtime.object_ids import recording_addresses
 from .sealing import public_name
+lazy from .compiled_draws import compiled_draws, refusal
 
 MANY_INPUTS = 30  # a history of this many inputs is not rerun just to show a step's choices
 MAX_SEARCHED = 256  # the most states searched for a spare; cheaper than to repeat one input
@@ -415,8 +416,6 @@ class ProgramTable(table.LocalStateTable):
             )
 
     def refuse_compiled_draws(self, definition: NodeDefinition, derivation: Derivation) -> None:
-        from .compiled_draws import compiled_draws, refusal  # most checks never get here
-
         def run_from_start() -> object:
             self.drop_spares()
             effects, result = self.run(definition, derivation, is_guarded=False)

@@ -10,6 +10,9 @@ Both are ordinary parts of a `Network`.
 The network *rests* when no message can be delivered, all failures are noticed, and only periodic
 timers run. Suppose that it rests while a subscriber has a subscription (a *filter*), and is
 attached in the publisher's tree. From then on, matching events are *owed* to that subscriber.
+
+The guards read this package as the user's code, so they would carry out its lazy imports in every
+check. What only some checks need is therefore imported inside functions.
 """
 
 from .network import bundled, bundled_classes, model

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from functools import cached_property
 from types import CellType, ModuleType
-from typing import TYPE_CHECKING
 
 from roamcheck.model.network import Network, kind_of, network_runtime, sealed_packages
 from roamcheck.nodes.class_node import Blueprint
@@ -19,11 +18,9 @@ from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.runtime import Hooks
 from roamcheck.nodes.snapshot import is_snapshot
 from roamcheck.nodes.warning_codes import CodedWarning
+lazy from roamcheck.nodes.guards.outside_reads import OutsideReads
 
 from .user_code import function_moves, property_functions
-
-if TYPE_CHECKING:
-    from roamcheck.nodes.guards.outside_reads import OutsideReads
 
 NOT_DATA = (tuple, frozenset, frozendict, CellType, ModuleType, property, staticmethod, classmethod)
 
@@ -78,8 +75,6 @@ class NetworkGuards:
         reached = guards.shared.scan.visited.values()
         data = [value for value in reached if not callable(value) and type(value) not in NOT_DATA]
         if network_runtime(network).outside_state([*network.harmless, *data]):
-            from roamcheck.nodes.guards.outside_reads import OutsideReads
-
             self.outside = OutsideReads(guards)
         return guards
 

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from roamcheck.model.interface import Model, State, Step, fire
 from roamcheck.nodes.interface import NodeState
+lazy from roamcheck.model.compiler.faults.common_clock import longest_wait, time_passed
+lazy from roamcheck.model.compiler.faults.time import next_wait
 
 from .budget import RENEW
 from .durations import MICROSECONDS, WAIT, tick_seconds
@@ -19,10 +21,6 @@ def seconds_taken(step: Step, before: State) -> float:
     """Return how much time passes in a step from the state `before`."""
     if step.action != WAIT:
         return tick_seconds(step)
-    # Imported here, since few checks need these modules.
-    from roamcheck.model.compiler.faults.common_clock import longest_wait, time_passed
-    from roamcheck.model.compiler.faults.time import next_wait
-
     return time_passed(next_wait(before), longest_wait(step)) / MICROSECONDS
 
 

@@ -15,6 +15,7 @@ from functools import cache
 from hashlib import sha256
 from types import CodeType, ModuleType
 from typing import Any
+lazy from base64 import urlsafe_b64encode
 
 MAX_PLACES = 3  # in one warning
 LARGE_LIBRARY = 250_000  # bytes of source: twice sortedcontainers, and 4% of networkx
@@ -107,8 +108,6 @@ def recorded_hashes(root: str) -> dict[str, str]:
 @cache
 def record_hash(file: str, _modified_at: int) -> str:
     """Return a file's hash in RECORD format. `_modified_at` makes the cache notice an edit."""
-    from base64 import urlsafe_b64encode  # most checks never get here
-
     with open(file, "rb") as source:
         digest = sha256(source.read()).digest()
     return f"sha256={urlsafe_b64encode(digest).decode().rstrip('=')}"

@@ -53,6 +53,7 @@ from roamcheck.nodes.values.sets import CHOICE_SETS, PLAIN_SETS, ReadCounter
 
 from .answers import format_outcomes, parse_outcomes, require_hashable
 from .built_sets import BuiltOrders
+lazy from .reordering import in_built_orders
 
 
 def handler_outcomes(where: HandlerCall, node: Any, order: SendOrder = FIFO) -> list[Outcome]:
@@ -118,8 +119,6 @@ def with_built_orders(
 
     `native` has the results under the interpreter's own orders.
     """
-    from .reordering import in_built_orders  # few models need it
-
     may_branch = where.event in MAY_ORDER
 
     def call(built: BuiltOrders) -> Sequence[Outcome | HandlerError]:

@@ -12,7 +12,7 @@ from types import CodeType, FrameType
 
 from roamcheck.nodes.analysis.bytecode import is_for_display
 from roamcheck.nodes.analysis.origins import Origin, origin_of
-from roamcheck.nodes.values.sets import set_usage
+lazy from roamcheck.nodes.analysis import set_usage
 
 
 def is_only_shown(callers: Iterable[FrameType]) -> bool:
@@ -30,8 +30,8 @@ def is_only_shown(callers: Iterable[FrameType]) -> bool:
 
 def is_harmless(reader: ast.AST | None, frame: FrameType) -> bool:
     if isinstance(reader, ast.Call):
-        return bool(set_usage().is_display(reader, frame))
-    return reader is not None and not set_usage().may_catch(frame)
+        return bool(set_usage.is_display(reader, frame))
+    return reader is not None and not set_usage.may_catch(frame)
 
 
 @lru_cache(1024)
@@ -41,20 +41,19 @@ def readers_at(code: CodeType, file: str, offset: int) -> list[ast.AST | None]:
     Each is a call such as `print`, a `raise` or an `assert`. Any other use gives None. The string
     is followed through one local variable.
     """
-    usage = set_usage()
-    for node, parents in usage.syntax_at(code, offset):
+    for node, parents in set_usage.syntax_at(code, offset):
         if reader := reader_of(node, parents):
             return [reader]
-        while usage.only_shows(node) and isinstance(parents[node], ast.expr):
+        while set_usage.only_shows(node) and isinstance(parents[node], ast.expr):
             node = parents[node]
-        if usage.only_shows(node) and (uses := usage.uses_of_assigned(node, parents)):
+        if set_usage.only_shows(node) and (uses := set_usage.uses_of_assigned(node, parents)):
             return [reader_of(use, parents) for use in uses]
     return [None]
 
 
 def reader_of(node: ast.AST, parents: dict[ast.AST, ast.AST]) -> ast.AST | None:
     """Return the `print`-like call, `raise` or `assert` that displays `node`, or None."""
-    call: ast.Call | None = set_usage().display_of(node, parents)
+    call: ast.Call | None = set_usage.display_of(node, parents)
     while isinstance(parents[node], ast.expr | ast.keyword):
         node = parents[node]
     statement = parents[node]

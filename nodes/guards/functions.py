@@ -41,6 +41,7 @@ from .purity import Guards
 from .shared_state import is_part
 from .trial import Record, remember_change
 from .watches import GlobalsWatch, Watch, touched
+lazy from .holes import ENVIRON, INDIRECT, find_holes
 
 if native.is_built():
     from roamcheck.native import extension
@@ -256,8 +257,6 @@ class FunctionGuards(Guards):
 
     def hidden_uses(self) -> list[CodedWarning]:
         """Return the warnings about `os.environ`, and about clocks that C code may call."""
-        from .holes import ENVIRON, INDIRECT, find_holes  # slow to import
-
         if (progress := len(self.executed)) not in self.holes:
             kinds = ENVIRON.label, INDIRECT.label
             # Exempt the functions that node classes stub. The scan reaches their handlers if a

@@ -30,6 +30,7 @@ from .external import CONVERSIONS, NO_SOURCE, external_name
 from .order_holes import relevant_code
 from .process_settings import reread_settings
 from .shared_state import SharedState
+lazy from .printed import OutputFlow
 
 ENVIRON = CodedWarning(
     Code.PROCESS_STATE,
@@ -161,8 +162,6 @@ def external_uses(
 
 def is_environment_printed(node: ast.expr, function: Function) -> bool:
     """Return whether a use of `os.environ` or `os.getenv` reads a value that is only printed."""
-    from .printed import OutputFlow
-
     flow = OutputFlow(function, function.scope())
     parent = flow.parents[node]
     is_getenv = getattr(parent, "func", None) is node and called_name(parent) == "getenv"

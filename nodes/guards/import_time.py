@@ -24,6 +24,7 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .external import declaration, reads_clock
 from .shared_state import SharedState
+lazy from .import_reads import Reader, node_code
 
 ADVICE = {SET_ORDER: "use sorted(...) there", "hash()": "use zlib.crc32 or hashlib there"}
 OWN_VALUE = "pass each node its own value as an argument"
@@ -62,8 +63,6 @@ class ImportTime:
             self.flow.module(space)
         if not self.flow.has_sources:
             return ()
-        from .import_reads import Reader, node_code  # most models have no such values
-
         reader = Reader(self.flow, scan.visited, self.shared.is_harmless)
         code = [entry for entry in scan.code.values() if id(entry[1]) in own]
         functions, _ = parse_functions(node_code(code, kinds, executed))

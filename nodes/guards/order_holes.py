@@ -14,21 +14,19 @@ import builtins
 from collections.abc import Container, Iterator
 from dis import Instruction, get_instructions
 from types import CodeType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 lazy import ast  # most checks parse no source
 
 from roamcheck import native
 from roamcheck.nodes.analysis.bytecode import is_for_display
 from roamcheck.nodes.analysis.origins import Origin, location, module_origin, origin_of
+from roamcheck.nodes.analysis.syntax_trees import Compiled
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.values.set_slots import UNHEARD_LINES
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 lazy from roamcheck.nodes.analysis.syntax_trees import parse_functions
 
-if TYPE_CHECKING:
-    from roamcheck.nodes.analysis.syntax_trees import Compiled
-
-    from .reachability import Scan
+lazy from .reachability import Scan
 
 HASH = (
     "hash() is used at {}; its result for a string differs between processes, and only one is"

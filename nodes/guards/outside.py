@@ -17,6 +17,8 @@ from enum import Enum
 from functools import cache
 from stat import S_ISREG
 from typing import Any, NamedTuple
+lazy import ctypes
+lazy from mmap import MAP_ANONYMOUS, mmap
 
 from roamcheck.nodes.support.inspection import is_a, own_dict, stored_attribute
 
@@ -142,9 +144,6 @@ def is_view_of_a_file(value: Any) -> bool:
 
 
 def is_anonymous(mapping: object) -> bool:
-    import ctypes  # slow to load
-    from mmap import MAP_ANONYMOUS
-
     address = id(mapping) + object.__basicsize__ + MAP_DESCRIPTOR_OFFSET
     descriptor, flags = (ctypes.c_int * 2).from_address(address)
     return bool(descriptor == -1 and flags & MAP_ANONYMOUS)
@@ -152,8 +151,6 @@ def is_anonymous(mapping: object) -> bool:
 
 @cache
 def has_known_map_layout() -> bool:
-    from mmap import mmap
-
     with mmap(-1, 1) as anonymous:
         return is_anonymous(anonymous)
 

@@ -16,22 +16,20 @@ import sys
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import islice
 from types import CellType, CodeType, FunctionType, MappingProxyType, ModuleType
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.support.inspection import contents_of, is_a, is_routine
 from roamcheck.nodes.values.set_slots import CACHES
 from roamcheck.nodes.warning_codes import CodedWarning
+lazy from roamcheck.nodes.objects.references import References
 
 from .determinism import Traits
 from .external import declaration
 from .outside import is_view_of_a_file
 from .reachability import CachedFunction, Checkpoint, Scan
 from .watches import AttributeWatch, Change, Watch, touched
-
-if TYPE_CHECKING:
-    from roamcheck.nodes.objects.references import References
 
 COST_PER_CALL = 2_000  # the budget for comparisons after each call, in units of `Watch.cost`
 MIN_INTERVAL = 8  # calls between two comparisons of the deferred watches

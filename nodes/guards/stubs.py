@@ -13,7 +13,8 @@ from importlib import import_module
 from inspect import getattr_static, unwrap
 from itertools import compress
 from types import CodeType, FrameType, LazyImportType, ModuleType
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
+lazy from pkgutil import resolve_name
 
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.origins import top_level
@@ -22,12 +23,10 @@ from roamcheck.nodes.class_node import CURRENT, Node
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.support.inspection import is_module, source_text
+lazy from roamcheck.nodes.support.host_threads import Shield
 
 from .loaded_modules import may_hold
 from .reachability import resolve_global
-
-if TYPE_CHECKING:
-    from roamcheck.nodes.support.host_threads import Shield
 
 # The deepest recursion allowed for one stub: beyond real use, and short of Python's own limit.
 MAX_NESTING = 100
@@ -114,10 +113,6 @@ class Stubs:
         """Add a patch for the function named `path`. Return that function and its replacement."""
         # Import `library_adapters` before any stub is installed, since its table must hold the real
         # types. Otherwise a handler might be the first to import it.
-        from pkgutil import resolve_name
-
-        from roamcheck.nodes.support.host_threads import Shield
-
         import_module("roamcheck.nodes.objects.library_adapters")
         prefix, _, name = path.rpartition(".")
         try:

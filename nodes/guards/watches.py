@@ -41,6 +41,7 @@ from roamcheck.nodes.support.inspection import (
     store_attribute,
     stored_attribute,
 )
+lazy from roamcheck.nodes.objects.interpreter import loop_indices, read_sealed_iterator
 
 if native.is_built():
     from roamcheck.native import extension
@@ -374,8 +375,6 @@ def read_buffer(value: Any) -> tuple[int]:
 
 def read_generator(generator: Any) -> tuple[object, ...]:
     """Return a generator's position, and the objects that it holds."""
-    from roamcheck.nodes.objects.interpreter import loop_indices
-
     frame = generator.gi_frame
     parts = [part for part in gc.get_referents(generator) if part is not frame]
     position = (frame.f_lasti, *loop_indices(generator)) if frame else None
@@ -384,8 +383,6 @@ def read_generator(generator: Any) -> tuple[object, ...]:
 
 def read_iterator(base: type, iterator: object) -> Iterator[object]:
     """Yield the fields of an `itertools` object that cannot be pickled, and what it holds."""
-    from roamcheck.nodes.objects.interpreter import read_sealed_iterator
-
     fields, *parts = read_sealed_iterator(base, iterator)
     yield fields
     for part in parts:

@@ -23,6 +23,7 @@ from roamcheck.nodes.values.identity import ExactTuple, is_standard
 from roamcheck.nodes.values.sets import PLAIN_SETS
 
 from .adapters import ADAPTERS, PLAIN, Adapter
+lazy from .library_adapters import HASH, LIBRARY_ADAPTERS, SEED_SEQUENCE, pickle_adapter
 
 # The checker's own subclasses, which are frozen as the built-in types that they stand for.
 SUBSTITUTES: dict[type, type] = {ExactTuple: tuple, **PLAIN_SETS}
@@ -69,8 +70,6 @@ def class_layout(kind: Any) -> ClassLayout:
     is_program = issubclass(kind, PROGRAM_TYPES)
     # A Fraction or a path caches results in its attributes. Its pickled state omits them.
     if package(kind) in PYTHON_VALUE_MODULES and is_standard(kind) and has_value_hash(kind):
-        from .library_adapters import pickle_adapter
-
         adapter = pickle_adapter(kind, needs_trial=False)
         return ClassLayout(kind=kind, base=kind, adapter=adapter, slots={}, is_program=is_program)
     while not is_native(base):
@@ -133,8 +132,6 @@ def known_adapter(kind: type) -> Adapter | None:
     """Return the adapter that was written for a C type, if there is one."""
     if kind in ADAPTERS or kind is object or package(kind) not in sys.stdlib_module_names:
         return ADAPTERS.get(kind)
-    from .library_adapters import HASH, LIBRARY_ADAPTERS
-
     if package(kind).startswith("_") and "hexdigest" in vars(kind):  # the C types of `hashlib`
         return HASH
     return LIBRARY_ADAPTERS.get(kind)
@@ -153,8 +150,6 @@ def default_adapter(base: type) -> Adapter:
         is_plain = storage(base) <= storage(object) and not base.__itemsize__
     if is_plain:
         return PLAIN
-    from .library_adapters import SEED_SEQUENCE, pickle_adapter
-
     if (package(base), base.__name__) == ("numpy", "SeedSequence"):
         return SEED_SEQUENCE
     return pickle_adapter(base, needs_trial=package(base) not in ("datetime", "decimal"))

@@ -19,6 +19,7 @@ from collections.abc import Iterator
 from functools import cache
 from struct import calcsize, unpack_from
 from typing import Any
+lazy import ctypes
 
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.values.identity import distinct
@@ -35,8 +36,6 @@ HIDDEN_LOOPS = "a generator, whose loops cannot be read in this version of Pytho
 
 def read_bytes(value: object, size: int) -> bytes:
     """Return the first `size` bytes of an object."""
-    import ctypes  # slow to import, and few models need it
-
     return ctypes.string_at(id(value), size)
 
 

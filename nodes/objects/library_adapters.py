@@ -25,6 +25,8 @@ from operator import attrgetter
 from struct import Struct, calcsize
 from typing import Any
 
+lazy import numpy as np
+
 from roamcheck.nodes.support.inspection import DICTS
 from roamcheck.nodes.values.adapters import read_only_array
 
@@ -160,8 +162,6 @@ def build_builtin_method(_: type, receiver: Any, name: str, owner: type | None) 
 
 def buffer_offset(view: Any, whole: Any) -> int:
     """Return the position in bytes at which a view starts in the buffer of `whole`."""
-    import numpy as np  # Python itself does not reveal the address
-
     start, origin = (np.asarray(memoryview(v)).ctypes.data for v in (view, whole))
     return start - origin if view.nbytes else 0
 

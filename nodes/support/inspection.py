@@ -29,6 +29,7 @@ from types import (
     WrapperDescriptorType,
 )
 from typing import Any, TypeGuard, overload
+lazy import ctypes
 
 from .class_caches import class_cache
 
@@ -161,8 +162,6 @@ def hidden_dict(value: object) -> dict[str, Any]:
 
 @cache
 def dict_getter() -> Any:
-    import ctypes  # slow to import, and few models need it
-
     prototype = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_void_p, ctypes.c_void_p)
     return prototype(("PyObject_GenericGetDict", ctypes.pythonapi))
 

@@ -15,10 +15,11 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from types import BuiltinFunctionType, ModuleType
 from typing import Any
 
-from roamcheck import _TIME_AT_IMPORT
+from roamcheck import _TIME_AT_IMPORT, _bound_names
 
 IMMUTABLE_TYPE = 1 << 8  # in `type.__flags__`
 # A mock's owner keeps the function that it replaced, and that function refers to its module. So
@@ -78,3 +79,15 @@ def unmocked() -> Iterator[None]:
     finally:
         for namespace, name, value in earlier:
             namespace[name] = value
+        hide_lazy_imports()
+
+
+def hide_lazy_imports() -> None:
+    """Take the pending lazy imports out of `dir` of each of our modules.
+
+    freezegun reads every attribute of every module while its mocks are in place. That would load
+    the rest of roamcheck, and libraries such as pyarrow, with the mocks for clocks.
+    """
+    for name, module in [*sys.modules.items()]:
+        if name.startswith("roamcheck.") and type(module) is ModuleType:
+            vars(module).setdefault("__dir__", partial(_bound_names, vars(module)))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+lazy import ctypes
 
 IMMUTABLE_TYPE = 1 << 8  # in `type.__flags__`
 FLAGS_OFFSET = 21 * tuple.__itemsize__  # `tp_flags` follows 21 pointers in a `PyTypeObject`
@@ -11,8 +12,6 @@ FLAGS_OFFSET = 21 * tuple.__itemsize__  # `tp_flags` follows 21 pointers in a `P
 def force_attribute(owner: object, name: str, value: object) -> None:
     """Set an attribute, also in a class that is written in C."""
     if isinstance(owner, type):
-        import ctypes  # slow to load
-
         if name == "__init__":  # it is called through a slot, which only `setattr` updates
             flags = ctypes.c_ulong.from_address(id(owner) + FLAGS_OFFSET)
             immutable = owner.__flags__ & IMMUTABLE_TYPE

@@ -19,7 +19,6 @@ import sys
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Iterator
 from copy import deepcopy
-from functools import cache
 from types import FrameType
 from typing import Any
 
@@ -27,6 +26,7 @@ from roamcheck.nodes.analysis.origins import Origin, location, origin_of
 from roamcheck.nodes.analysis.usage import Read, Usage
 from roamcheck.nodes.recording import untraced
 from roamcheck.nodes.support.per_thread import PerThread
+lazy from roamcheck.nodes.analysis import set_usage
 
 from .identity import encoders, identity
 from .set_slots import chosen_order, heard, outdate_caches, plain_iterator
@@ -174,19 +174,12 @@ class TapedOrders(SetOrders):
         return {(place, usage) for place, usage, size in self.loops if size > MAX_PERMUTED}
 
 
-@cache
-def set_usage() -> Any:
-    from roamcheck.nodes.analysis import set_usage as module  # many models iterate over no set
-
-    return module
-
-
 def usage_of(frame: FrameType, members: list[Any], read: int, is_property: bool = False) -> Usage:
     """Classify a read that `frame` is making of a set with these members."""
     if read == Read.LOOP:
-        usage: Usage = set_usage().usage_in(frame, members, is_property)
+        usage: Usage = set_usage.usage_in(frame, members, is_property)
         return usage
-    is_shown = read == Read.TEXT and set_usage().is_only_displayed(frame)
+    is_shown = read == Read.TEXT and set_usage.is_only_displayed(frame)
     return Usage.FREE if is_shown else Usage.UNKNOWN
 
 

@@ -11,7 +11,6 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from roamcheck.app.cli.terminal.next_steps import again, given_words, model_flags
 from roamcheck.checker.core.results.result import Result
@@ -22,9 +21,11 @@ from roamcheck.checker.support.output import output_hidden
 from roamcheck.checker.verdicts.ending import Command, Ending
 from roamcheck.checker.verdicts.unreached import PassableLimit
 from roamcheck.nodes.errors import ModelError, UsageError
+lazy from roamcheck.checker.papers.presenter.trace import config_of
+lazy from roamcheck.checker.questions.samples import AnyHunt, GraphHunt
+lazy from roamcheck.spec.readings import REPAIRED
 
-if TYPE_CHECKING:
-    from roamcheck.checker.questions.samples import AnyHunt
+lazy from .limit_advice import network_hunt, variant_hunt
 
 
 def further_checks(question: Check | Deviations, result: Result) -> Iterator[Command]:
@@ -54,10 +55,6 @@ def with_bursts(
     """
     if not result.ok or not any(isinstance(each, PassableLimit) for each in result.unreached):
         return ending
-    from roamcheck.checker.questions.samples import AnyHunt, GraphHunt
-
-    from .limit_advice import network_hunt, variant_hunt
-
     is_hunt = isinstance(question, AnyHunt)
     command = None
     if variant := result.system.trace_files.required_protocol:
@@ -79,9 +76,6 @@ def with_acknowledged_links(ending: Ending, result: Result, paths: Mapping[str, 
     trace = result.traces.get(name)
     if trace is None or not trace.model.is_scenario or not ending.clues:
         return ending
-    from roamcheck.checker.papers.presenter.trace import config_of
-    from roamcheck.spec.readings import REPAIRED
-
     config = config_of(trace)
     if config.protocol != REPAIRED or config.readings.acknowledged_links == "on":
         return ending

@@ -31,6 +31,7 @@ from roamcheck.model.papers.scenario import Scenario
 from roamcheck.nodes.support.quoting import printable
 
 from .check_target import examine_target, print_target
+lazy from .papers.enumerate import bound_facts, generate_scenarios, larger_hunt, run_enumeration
 
 MAX_LISTED = 20
 
@@ -72,8 +73,6 @@ class BatchRun:
         return ExitCode.USAGE if self.batch.codes == {ExitCode.USAGE} else self.conclude()
 
     def check_enumeration(self, question: Enumeration) -> ExitCode:
-        from .papers.enumerate import bound_facts, generate_scenarios, larger_hunt, run_enumeration
-
         def check_all() -> int:
             for scenario in generate_scenarios(question):
                 if self.should_stop(self.check(scenario)):

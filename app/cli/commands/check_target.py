@@ -21,6 +21,17 @@ from roamcheck.checker.verdicts.stats import ANSWERED_EARLY
 from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError
+lazy from roamcheck.checker.core.checkpoints import checkpoint_file
+
+lazy from .advice import (
+    further_checks,
+    with_acknowledged_links,
+    with_bursts,
+    with_ideal_world,
+    with_races,
+)
+lazy from .counts import coverage, print_counts
+lazy from .papers.costs import cost_record, countable_config, print_cost
 
 
 def check_target(reporter: Reporter, question: Check | Deviations) -> ExitCode:
@@ -40,8 +51,6 @@ def examine_target(
     """
     limits = question.limits()
     if isinstance(question, Check) and question.cost:
-        from .papers.costs import countable_config
-
         countable_config(question)  # refuses a scenario before its search
     results: list[Result] = []
     has_both = question.world == BOTH_WORLDS
@@ -75,12 +84,8 @@ def print_target(
     is_both = len(results) > 1
     has_both = question.world == BOTH_WORLDS
     has_counts = isinstance(question, Check) and question.counts
-    if has_counts:
-        from .counts import coverage, print_counts
     costs = {}
     if isinstance(question, Check) and question.cost and result.model:
-        from .papers.costs import cost_record, countable_config, print_cost
-
         costs = cost_record(countable_config(question), question.max_states)
     paths = []
     commands = [next_command(each, target, question) for each in results]
@@ -101,24 +106,16 @@ def print_target(
         reporter.print_traces(result)
         steps = [*filter(None, commands)]
         if result.ok or not result.stats.complete:
-            from .advice import further_checks
-
             steps += further_checks(question, result)
         ending = reporter.ending(result, paths[0], steps, others=results[1:])
         # The counterexample may be an unlikely run, so show the follow-up command as advice too.
         if result.exit_code is ExitCode.VIOLATED and commands[0]:
             ending = ending.adding(Fact("advice", f"{commands[0].purpose}: `{commands[0].line}`"))
         if any(step.action == "lose" for trace in result.traces.values() for step in trace.steps):
-            from .advice import with_acknowledged_links
-
             ending = with_acknowledged_links(ending, result, paths[0])
         if result.ok:
-            from .advice import with_bursts, with_races
-
             ending = with_bursts(with_races(ending, question, result), question, result)
         if is_both:
-            from .advice import with_ideal_world
-
             ending = with_ideal_world(ending, results[1])
         reporter.conclude(ending)
         # Give this hint only on a terminal; in a log it is noise.
@@ -166,8 +163,6 @@ def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None
     ended_by_first = options.first and result.exit_code is ExitCode.VIOLATED
     is_explained = ended_by_exception or ended_by_first or result.stats.stopped == ANSWERED_EARLY
     if result.stats.stopped is not None and not is_explained:
-        from roamcheck.checker.core.checkpoints import checkpoint_file
-
         why = result.stats.stop_reason
         hint = "; --resume continues from the last level" if checkpoint_file(options) else ""
         detail = f": {why}" if why else ""

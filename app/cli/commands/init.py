@@ -13,6 +13,13 @@ from roamcheck.checker.support.storage.files import FileError, read_text
 from roamcheck.checker.support.text import shell_command
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.quoting import printable
+lazy from roamcheck.checker.papers.variants.starter import (
+    find_algorithm,
+    starter,
+    starter_base,
+    starter_commands,
+)
+lazy from roamcheck.pubsub.hooks import WIDER_BOUNDS
 
 STARTER_MODEL = '''\
 """A phone sends a request to a server while it roams from the west mast to the east mast.
@@ -187,8 +194,6 @@ def init_example(file: str | None, name: str) -> None:
     report.say(f"wrote {written}; check it:")
     report.say(f"  roamcheck check {quoted}{examples.CHECK_OPTIONS.get(source, '')}")
     if "pubsub.model(" in texts[target]:
-        from roamcheck.pubsub.hooks import WIDER_BOUNDS
-
         options = " ".join(f"--set {name}={value}" for name, value in WIDER_BOUNDS.items())
         # Suggest two hunts, one with wider bounds and one with none set. Only the hunt without
         # bounds can repeat a move often enough to exceed a limit in the code, such as a window
@@ -198,13 +203,6 @@ def init_example(file: str | None, name: str) -> None:
 
 
 def init_variant(file: str, algorithm: str) -> None:
-    from roamcheck.checker.papers.variants.starter import (
-        find_algorithm,
-        starter,
-        starter_base,
-        starter_commands,
-    )
-
     module = find_algorithm(algorithm)
     write_new_file(file, starter(module))
     report.say(f"wrote {file}, a variant of {starter_base(module)}; edit, check and hunt it:")

@@ -17,6 +17,8 @@ from roamcheck.checker.support.output import output_hidden
 from roamcheck.checker.support.text import shell_command
 from roamcheck.checker.verdicts.ending import Command
 from roamcheck.nodes.errors import ModelError, UsageError
+lazy from roamcheck.checker.scopes.networks.system import load_graph_scopes
+lazy from roamcheck.checker.scopes.verdict import ListsScopes
 
 from .hunt_output import FindingOutput
 
@@ -66,9 +68,6 @@ def small_scope(question: GraphHunt, system: GraphSystem, result: Result) -> lis
 
     An exhaustive check finds the rare orders of steps that random runs miss.
     """
-    from roamcheck.checker.scopes.networks.system import load_graph_scopes
-    from roamcheck.checker.scopes.verdict import ListsScopes
-
     if system.hunt.topology is not None or SMALL_SCOPE not in system.hunt.nodes:
         return []
     if isinstance(result, ListsScopes):  # the hunt has already checked small graphs

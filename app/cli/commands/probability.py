@@ -35,6 +35,8 @@ from roamcheck.model.support.percentages import parse_rate
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError
 
+lazy from .check import check
+
 LIMITS = ("max_states", "max_depth", "max_memory")
 RATES_REPLACE_LOSSES = "conflicts with --loss, whose rates replace the budget of losses"
 
@@ -46,8 +48,6 @@ class ProbabilityCommand(click.Command):
         try:
             return super().parse_args(context, args)
         except click.NoSuchOption as error:
-            from .check import check
-
             flag = error.option_name
             if flag == "--losses":
                 why = RATES_REPLACE_LOSSES

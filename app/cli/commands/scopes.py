@@ -17,6 +17,8 @@ from roamcheck.model.worlds import WORLDS
 
 from .advice import with_bursts, with_ideal_world, with_races
 from .hunt_output import FindingOutput
+lazy from .network_hunt import GraphOutput
+lazy from .papers.hunt import HuntOutput
 
 
 def check_sizes(reporter: Reporter, question: Scopes | GraphScopes) -> ExitCode:
@@ -32,12 +34,8 @@ def check_sizes(reporter: Reporter, question: Scopes | GraphScopes) -> ExitCode:
             system: Any = limit.run(replace(question, world=world).load)
         output: FindingOutput[Any]
         if isinstance(question, GraphScopes):
-            from .network_hunt import GraphOutput
-
             output = GraphOutput(reporter, question.first, activity="searching")
         else:
-            from .papers.hunt import HuntOutput
-
             output = HuntOutput(reporter, system, question.first, activity="searching")
         with reporter.model_output(), report.status() as show:
             result = question.examine(

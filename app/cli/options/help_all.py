@@ -6,14 +6,14 @@ from copy import copy
 
 import click
 
+lazy from roamcheck.app.cli.terminal import report
+
 HELP_ALL = "help_all"  # is in `Context.meta` while the whole help is formatted
 
 
 def show_all(context: click.Context, _: click.Parameter, is_given: bool) -> None:
     """Print the help with the whole docstring, which click would cut at its form feed."""
     if is_given:
-        from roamcheck.app.cli.terminal import report  # `--help` need not load the checker
-
         context.meta[HELP_ALL] = True
         command = copy(context.command)
         command.help = str(command.help).replace("\f", "")

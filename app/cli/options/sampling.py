@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
-if TYPE_CHECKING:
-    from roamcheck.simulator.timing import Span
+lazy from roamcheck.simulator.timing import Span
 
 
 class Seconds(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.1

@@ -10,7 +10,6 @@ import re
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 from click.core import ParameterSource
@@ -19,12 +18,10 @@ from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.support.facts import Fact, as_fact
 from roamcheck.checker.verdicts.ending import Command, Ending, Word
 from roamcheck.checker.verdicts.gate import OR_ACCEPT
+lazy from roamcheck.checker.counterexamples.traces.trace import TraceSource
+lazy from roamcheck.checker.questions.checks import Check, Deviations, GraphScopes
 
 from . import report
-
-if TYPE_CHECKING:
-    from roamcheck.checker.counterexamples.traces.trace import TraceSource
-    from roamcheck.checker.questions.checks import Check, Deviations, GraphScopes
 
 
 def replay_command(path: Path, system: TraceSource, purpose: str = "") -> Command:

@@ -9,7 +9,8 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from textwrap import wrap
-from typing import TYPE_CHECKING
+
+lazy from matplotlib.figure import Figure
 
 from roamcheck.app.pages.exhibits import Exhibit, Table, inline_svg, plot_text, write_exhibits
 from roamcheck.checker.papers.hunts.cost_wording import with_margin
@@ -17,8 +18,7 @@ from roamcheck.checker.support.storage.generated import write_generated
 from roamcheck.checker.sweeps.comparison.result import Comparison
 from roamcheck.nodes.errors import EngineSetupError
 
-if TYPE_CHECKING:
-    from matplotlib.figure import Figure
+lazy from .comparison import render_comparison
 
 COLUMNS = ("measure", "unit", "pairs", "base", "variant", "difference", "margin")
 COLOURS = ("0.72", "#0b5394")  # of the base and the variant, which differ in grey print too
@@ -26,8 +26,6 @@ COLOURS = ("0.72", "#0b5394")  # of the base and the variant, which differ in gr
 
 def write_files(result: Comparison, folder: Path) -> list[Path]:
     """Write the page, tables, caption and PDF, and return their paths. Raises FileError."""
-    from .comparison import render_comparison  # needs pyarrow
-
     numbers: Table = [
         (*COLUMNS, "base_name", "variant_name"),
         *(
@@ -83,8 +81,6 @@ def plot_measures(result: Comparison) -> Figure:
     Only the differences have confidence intervals. Both protocols run on the same seeds, so a
     difference can be significant even if intervals on the two means would overlap.
     """
-    from matplotlib.figure import Figure
-
     units = [*dict.fromkeys(each.unit for each in result.measures)]
     groups = [[each for each in result.measures if each.unit == unit] for unit in units]
     height = 0.42 * len(result.measures) + 0.45 * len(groups)  # in inches

@@ -8,7 +8,7 @@ snapshot, and have the same timers and actions.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.networks import NetworkExecutor
@@ -23,11 +23,9 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.runtime import Runtime
 from roamcheck.nodes.snapshot import Packet, is_snapshot, unpack
 from roamcheck.nodes.values.identity import ExactTuple
+lazy from roamcheck.checker.core.live.live_nodes import LiveState
 
 from .lockstep import Claims, Disagrees, Lockstep, Position
-
-if TYPE_CHECKING:
-    from roamcheck.checker.core.live.live_nodes import LiveState
 
 LIVENESS_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO)
 

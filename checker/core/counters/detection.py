@@ -7,7 +7,7 @@ That call may first happen in a handler, in the middle of a search.
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from roamcheck.checker.core import dispatch
 from roamcheck.checker.core.dispatch import Engine, Observer
@@ -19,9 +19,9 @@ from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.verdicts.verdict import Exploration, Progress
 from roamcheck.model.interface import Model
 from roamcheck.nodes.counting import EARLY_CALLS, watch_calls
+lazy from roamcheck.model.counters.marking import has_early_counters
 
-if TYPE_CHECKING:
-    from .search import CounterSearch
+lazy from .search import CounterSearch
 
 
 class CounterFound(Exception):
@@ -66,8 +66,6 @@ class EndlessMoves:
                     found = dispatch.explore(builder, model, self.engine, limits, observe, context)
                     if found.interrupted or not self.has_called_counter():
                         return found
-            from .search import CounterSearch
-
             self.counters = CounterSearch(builder, self.engine, self.options, self.has_own_limit)
         return self.counters.explore(model, progress, context)
 
@@ -75,6 +73,4 @@ class EndlessMoves:
 def was_built_with_counters(system: BuildableNetwork) -> bool:
     if system.remake is not None or not EARLY_CALLS:
         return system.remake is not None
-    from roamcheck.model.counters.marking import has_early_counters
-
     return has_early_counters(system.network)

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 from math import inf
-from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary
 
 from roamcheck.checker.core.networks.system import NetworkSystem
@@ -21,11 +20,10 @@ from roamcheck.checker.support.time_limit import is_out_of_time, run_in_overtime
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.nodes.support.records import record
+lazy from roamcheck.checker.verdicts.diagnosis import Diagnosis
 
 from .deadline import OutOfTime
-
-if TYPE_CHECKING:
-    from roamcheck.checker.verdicts.diagnosis import Diagnosis
+lazy from .explain import diagnose
 
 NOTE_WIDTH = 80
 UNFINISHED = "the search did not finish"
@@ -50,8 +48,6 @@ class Diagnostician:
     outlook: str  # says where the search will stop
 
     def note(self, progress: Progress, seconds: float) -> str:
-        from .explain import diagnose
-
         assert isinstance(self.builder.system, NetworkSystem)
         interim: list[Diagnosis] = []
         system = self.builder.system
@@ -93,8 +89,6 @@ class Diagnostician:
             stats = replace(stats, stopped=f"{UNFINISHED}: {why}" if why else UNFINISHED)
         try:
             if why is not None:
-                from .explain import diagnose
-
                 diagnosis = diagnose(system, stats.states)
                 if diagnosis.cycle is None and (noted := NOTED.get(self.builder)) and noted.cycle:
                     diagnosis = noted
@@ -151,8 +145,6 @@ def brief_diagnosis(
     found = [] if noted is None else [noted]
 
     def experiment() -> None:
-        from .explain import diagnose
-
         found.append(diagnose(system, searched, NOTE_EFFORT, keep=found.append))
 
     if noted is None and searched:

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 from math import inf
-from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.counters.symbolic_model import network_with_numbers
 from roamcheck.checker.core.networks.buildable import BuildableNetwork
@@ -26,9 +25,6 @@ from .cycles import MAX_CPU_SECONDS, Budget, CycleSearch
 from .deadline import Deadline, OutOfTime
 from .growth import diagnosis_of
 from .sizes import CountingBuilder, count_states, factors
-
-if TYPE_CHECKING:
-    from roamcheck.checker.verdicts.conflict import Conflict
 
 # The effort is the most states that one trial search may count. Sample runs get half as many steps.
 # It grows with the real search, so that a check with a small state limit ends quickly.

@@ -12,17 +12,15 @@ from enum import Enum
 from functools import cache
 from itertools import pairwise
 from sys import maxsize
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from roamcheck.checker.hooks import CheckerHooks
 from roamcheck.model.interface import Model, Slot
 from roamcheck.nodes.runtime import Runtime
+lazy from roamcheck.checker.core.networks.system import NetworkSystem
+lazy from roamcheck.checker.verdicts.diagnosis import GrowingCycle
 
-if TYPE_CHECKING:
-    from roamcheck.checker.core.networks.system import NetworkSystem
-    from roamcheck.checker.verdicts.diagnosis import GrowingCycle
-
-    from .deadline import Deadline
+lazy from .deadline import Deadline
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,7 +10,6 @@ import logging
 from collections.abc import Callable
 from math import inf
 from time import monotonic, process_time
-from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.system import ModelBuilder
@@ -19,9 +18,7 @@ from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.verdict import Progress
 
 from .deadline import OutOfTime
-
-if TYPE_CHECKING:
-    from .diagnostician import Diagnostician
+lazy from .diagnostician import Diagnostician
 
 LOG = logging.getLogger("roamcheck")
 SECONDS_BEFORE_NOTE = 10
@@ -43,8 +40,6 @@ def watching(
 
 
 def diagnostician(builder: ModelBuilder, options: EngineOptions) -> Diagnostician:
-    from .diagnostician import Diagnostician  # most checks end without needing it
-
     return Diagnostician(builder, options, *limit_texts(builder, options))
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import field, replace
-from typing import TYPE_CHECKING, Self
+from typing import Self
 
 from roamcheck.checker.core.system import ONLY_CHECK, System
 from roamcheck.model.compiler.network_layout import NodeBinding
@@ -12,9 +12,7 @@ from roamcheck.model.network import Network, network_runtime
 from roamcheck.nodes.runtime import Runtime
 from roamcheck.nodes.support.records import record
 from roamcheck.nodes.warning_codes import CodedWarning
-
-if TYPE_CHECKING:
-    from roamcheck.model.compiler.faults.ticks import Scale
+lazy from roamcheck.model.compiler.faults.ticks import Scale, scale_of
 
 
 @record(frozen=True, repr=False)
@@ -47,8 +45,6 @@ class BuildableNetwork(System):
         """The unit in which the model counts time; None if it is not timed."""
         if self.network.latency is None:
             return None
-        from roamcheck.model.compiler.faults.ticks import scale_of
-
         return scale_of(self.network, self.learned)
 
     @property

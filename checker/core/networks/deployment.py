@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from roamcheck.checker.core.system import Deployment, System
 from roamcheck.checker.verdicts.failures import format_error
@@ -16,11 +16,12 @@ from roamcheck.model.support import formats
 from roamcheck.nodes.errors import HandlerError, ModelError, UsageError
 from roamcheck.nodes.learned import Learned
 from roamcheck.nodes.support.records import record
+lazy from roamcheck.model.classes.running import live_layout
+lazy from roamcheck.model.runtime.live import SocketLayout
+lazy from roamcheck.model.runtime.log import NodeConfig, log_codec
 
 from .stored_settings import LOG_MANIFEST, json_setting, stored_losses
-
-if TYPE_CHECKING:
-    from roamcheck.model.runtime.log import NodeConfig
+lazy from .alternatives import alternative_keywords
 
 
 @record(frozen=True)
@@ -35,9 +36,6 @@ class NetworkDeployment(Deployment):
         Raises UsageError for a `mutant` (a planted bug, which only scenarios have), and for
         `synchronous` links, which deliver within the sending step.
         """
-        from roamcheck.model.runtime.live import SocketLayout
-        from roamcheck.model.runtime.log import NodeConfig, log_codec
-
         network = self.system.network
         if mutant is not None:
             raise UsageError("--mutant applies only to TOML scenarios; edit your model instead")
@@ -64,8 +62,6 @@ class NetworkDeployment(Deployment):
                 lambda _: configure(SocketLayout(network, dialling))
             )
             return configs
-        from roamcheck.model.classes.running import live_layout
-
         with self.system.imports():
             try:
                 return configure(live_layout(network))
@@ -100,8 +96,6 @@ class NetworkDeployment(Deployment):
 
     def alternatives(self) -> Iterator[tuple[str, System]]:
         """Yield (description, system) for each alternative assumption, such as more crashes."""
-        from .alternatives import alternative_keywords
-
         for keywords in alternative_keywords(self.system.network):
             changes = (f"{name} = {json_setting(name, value)}" for name, value in keywords.items())
             yield " and ".join(changes), self.system.assuming(**keywords)

@@ -15,7 +15,7 @@ from contextlib import suppress
 from dis import get_instructions
 from itertools import pairwise
 from types import CodeType
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 from roamcheck.checker.verdicts.verdict import Holds, Verdict, path_of
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
@@ -36,9 +36,7 @@ from roamcheck.nodes.analysis.origins import origin_of
 from roamcheck.nodes.analysis.tracing import started_frames
 from roamcheck.nodes.guards.barrier import contained
 from roamcheck.nodes.warning_codes import Code, CodedWarning
-
-if TYPE_CHECKING:
-    from roamcheck.model.classes.lowering import Lowering
+lazy from roamcheck.model.classes.lowering import Lowering
 
 NO_STATE = (
     "reads nothing of the state; take a node or `net` as a parameter and read that, since the"

@@ -27,6 +27,7 @@ from roamcheck.model.network import ALL, PROGRAM_SETTINGS, Network
 from roamcheck.model.support.format_versions import parse_release
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
+lazy from roamcheck.checker.support.storage.branch_limits import read_settings
 
 from .loading import load_network, without_unset
 from .system import UNNAMED, NetworkSystem
@@ -83,8 +84,6 @@ def as_recorded(system: NetworkSystem, inputs: Mapping[str, Any]) -> NetworkSyst
     The trace's header, `inputs`, has the facts that this search learned about the user's code. Step
     indices and states depend on them.
     """
-    from roamcheck.checker.support.storage.branch_limits import read_settings
-
     is_explicit = bool(inputs.get("explicit_duplicates"))
     ordered_classes = inputs.get("keeps_dict_order")  # None: no dict order was merged
     learned = Learned(

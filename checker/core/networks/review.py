@@ -27,10 +27,12 @@ from roamcheck.nodes.handler_code import HandlerFunction
 from roamcheck.nodes.recording import Recorder
 from roamcheck.nodes.support.records import record
 from roamcheck.nodes.warning_codes import Code, CodedWarning
+lazy from roamcheck.nodes.limits.gauge import executed_lines
 
 from .buildable import BuildableNetwork
 from .unreached import SearchGaps, missed_lines
 from .warnings import network_warnings, unrequested_failures
+lazy from .holding_warnings import untried_faults
 
 if TYPE_CHECKING:
     from roamcheck.model.classes.lowering import Lowering
@@ -77,8 +79,6 @@ class NetworkReview(Review):
             yield from unrequested_failures(self.system.network, self.guards.texts)
         yield from network_warnings(model, exploration, self.compiler, self.lowering)
         if self.compiler is not None and exploration is not None and may_pass(exploration):
-            from .holding_warnings import untried_faults
-
             yield from untried_faults(self.compiler)
 
     def guard_bounds(self) -> list[str]:
@@ -118,8 +118,6 @@ class NetworkReview(Review):
         yield from gaps.handlers()
         yield from gaps.faults()
         if self.gauge is not None:
-            from roamcheck.nodes.limits.gauge import executed_lines
-
             executed = executed_lines(self.handler_functions, self.recorder)
             yield from map(far_limit, self.gauge.far(executed))
         hooks = NetworkHooks.of(self.system.network)

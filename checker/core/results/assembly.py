@@ -33,8 +33,10 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.learned import MAY_HANG
 from roamcheck.nodes.warning_codes import Code, CodedWarning
+lazy from roamcheck.checker.counterexamples.traces.widened import ImpossibleTiming
 
 from .result import PropertyResult, Result
+lazy from .replay import Execution, build_trace
 
 
 def failure_of(model: Model, exploration: Exploration) -> Counterexample | None:
@@ -107,10 +109,6 @@ def make_result(
             verdict = Unknown(f"{verdict.why}: {model.describe_bounds()}")
         trace = None
         path = path_of(verdict)
-        if path is not None or isinstance(verdict, Suspected):  # otherwise no trace code is loaded
-            from roamcheck.checker.counterexamples.traces.widened import ImpossibleTiming
-
-            from .replay import Execution, build_trace
         if isinstance(verdict, Suspected) and model is not None:
             run = Execution(verdict.steps, verdict.initial)
             trace = build_trace(system, model, run, engine=engine, seed=seed)

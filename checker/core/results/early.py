@@ -19,6 +19,8 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.support.records import record
 
+lazy from .replay import build_trace
+
 if TYPE_CHECKING:
     from roamcheck.checker.counterexamples.traces.trace import Trace
 
@@ -96,8 +98,6 @@ class Announcer:
 
     def confirm(self, recorded: RecordedPath, model: Model) -> None:
         """Queue the path if it replays on `model`. Raises ModelError, RebuildModel."""
-        from .replay import build_trace
-
         if (moved := recorded.moved_to(model)) is None:
             return
         # Check first that the user's code is pure: changing a global, say, can fake a violation.

@@ -8,7 +8,6 @@ model.
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from roamcheck.checker.support.time_limit import never_forced
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, UserCodeError
@@ -16,9 +15,9 @@ from roamcheck.checker.verdicts.recorder import PathRecorder, RecordedPath
 from roamcheck.checker.verdicts.verdict import Exploration, Reachable, Unknown, Violated, path_of
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
+lazy from roamcheck.checker.counterexamples.traces.trace import TraceSource
 
-if TYPE_CHECKING:
-    from roamcheck.checker.counterexamples.traces.trace import TraceSource
+lazy from .replay import build_trace
 
 
 @never_forced()
@@ -51,8 +50,6 @@ def with_recorded_paths(
 
 def confirm(recorded: RecordedPath, system: TraceSource, model: Model) -> RecordedPath | None:
     """Return the recorded path as a path through `model`, or None if it does not replay there."""
-    from .replay import build_trace
-
     if (moved := recorded.moved_to(model)) is None:
         return None
     try:

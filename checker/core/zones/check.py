@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from roamcheck import native
 from roamcheck.checker.core.check_network import NetworkCheck
@@ -29,11 +28,10 @@ from roamcheck.model.compiler.faults.time import Time
 from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL
 from roamcheck.nodes.errors import RoamcheckError
+lazy from roamcheck.model.compiler.faults.ticks import Scale
 
 from .coverage import suits_zones
-
-if TYPE_CHECKING:
-    from roamcheck.model.compiler.faults.ticks import Scale
+lazy from .joining import with_proofs, with_zones
 
 TRIAL_STATES = 20_000
 # If no duration has more ticks, zones save few states, and each costs a hundred times as much.
@@ -73,8 +71,6 @@ class TimedCheck(NetworkCheck):
         is_short = self.is_cut or result.stats.depth == options.max_depth
         if not (is_short or is_mistimed) or is_final:
             return result
-        from .joining import with_proofs, with_zones  # few checks get this far
-
         ticks = None if is_short else result  # the last result of ticks, once there is one
         try:
             if ticks is None and self.has_few_ticks():

@@ -32,6 +32,7 @@ from roamcheck.nodes.values.identity import ExactTuple, is_same
 from .investigation import Investigation
 from .reads import Read
 from .values import differ, size_of, value_at
+lazy from ..traces.lassos import has_unmet_premise
 
 # The total cost that all runs may have. Trying a disabled step costs 1.
 BUDGET = 100_000
@@ -339,8 +340,6 @@ class Replica:
             case PropertyKind.EVENTUALLY_ALWAYS:
                 return holds_finally and (run.has_ended or prop.traps is None)
             case PropertyKind.LEADS_TO:
-                from ..traces.lassos import has_unmet_premise  # few models need it
-
                 return not has_unmet_premise(self.space, prop, states, run.loop)
             case PropertyKind.RUN:
                 return holds_finally and run.has_ended

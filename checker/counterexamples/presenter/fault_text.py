@@ -16,15 +16,17 @@ from roamcheck.model.compiler.execution import CUT, CUT_AT
 from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Model
 from roamcheck.nodes.interface import NodeState
+lazy from roamcheck.checker.counterexamples.traces.queue_changes import queue_changes
+
+lazy from .dial_text import dial_phrases
+lazy from .tcp_text import tcp_headline
 
 
 def fault_headline(step: TraceStep) -> str | None:
     """Return a sentence for a link or connection change, a network fault or a tick; else None."""
-    if LinkSlots.of(step.model).live:  # only a model with tcp has such slots
-        from .tcp_text import tcp_headline
-
-        if text := tcp_headline(step):
-            return text
+    has_tcp = LinkSlots.of(step.model).live  # only a model with tcp has such slots
+    if has_tcp and (text := tcp_headline(step)):
+        return text
     match step.action, step.arguments:
         case _ if is_tick(step.step):
             clock = "" if step.time is None else f" to t = {format_seconds(step.time)}"
@@ -55,8 +57,6 @@ def fault_headline(step: TraceStep) -> str | None:
         case "disconnect", {"a": a, "b": b}:
             return f"the link between {a} and {b} breaks"
         case "relink", {"node": node}:
-            from .dial_text import dial_phrases
-
             dials = " and ".join(dial_phrases(step, node))
             return f"{node} {dials or 'finds its links already as requested'}"
     return None
@@ -85,8 +85,6 @@ def message_changes(step: TraceStep) -> Iterator[SlotChange]:
     show = step.presenter.format_message
     held = slots.held(step.after)
     # `slots.live` is empty without tcp. A queue is (sender, receiver, connection number).
-    if slots.live:
-        from roamcheck.checker.counterexamples.traces.queue_changes import queue_changes
     for (u, v, number), removed, added in queue_changes(slots, step) if slots.live else ():
         if number is not None:
             suffix = f" on connection {step.names_after.name(v, u, number)}"

@@ -13,7 +13,7 @@ from copy import copy
 from dataclasses import field, replace
 from functools import cache, partial
 from io import StringIO
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from roamcheck.checker.counterexamples.traces import fates
 from roamcheck.checker.counterexamples.traces.conclusion import conclusion, joined
@@ -64,12 +64,28 @@ from roamcheck.nodes.sends import DISCARDED
 from roamcheck.nodes.snapshot import Snapshot, unpack
 from roamcheck.nodes.support.records import record
 from roamcheck.nodes.values.identity import index_of, is_same
+lazy from roamcheck.checker.counterexamples.clues.finder import find_clues
+lazy from roamcheck.checker.counterexamples.clues.investigation import Investigation
+lazy from roamcheck.checker.counterexamples.traces.call_tables import note_changes
+lazy from roamcheck.checker.counterexamples.traces.queue_changes import multiset_difference
+lazy from roamcheck.checker.counterexamples.traces.tracking import (
+    TrackedMessage,
+    sender_handles_returns,
+    track_messages,
+)
+lazy from roamcheck.checker.counterexamples.wording.line_watch import lines_changing
 
-if TYPE_CHECKING:
-    from roamcheck.checker.counterexamples.clues.investigation import Investigation
-    from roamcheck.checker.counterexamples.traces.tracking import TrackedMessage
-
-    from .tcp_text import LinkLine
+lazy from . import slot_text
+lazy from .choices import step_choices
+lazy from .dial_text import request_changes
+lazy from .fault_text import cut_phrases, fault_headline, message_changes, timer_changes
+lazy from .folding import Folding, clipped_line
+lazy from .lines import changing_lines, ignoring_line
+lazy from .losses import dropped_lines, unsent_lines, without_removed
+lazy from .replies import stray_reply_notes
+lazy from .rounds import folded_lines, last_truth_steps, round_folds
+lazy from .tcp_text import LinkLine, connection_changes, connection_suffix, link_line
+lazy from .timer_order import timer_order_notes
 
 # Name prefixes of the state slots whose changes the headlines or `fault_text` already describe.
 HIDDEN_SLOTS = (
@@ -202,19 +218,15 @@ class NodePresenter(Presenter):
         """Return the step as a sentence, such as "b receives PING from a"."""
         if "cut" not in step.arguments:
             return self.action_text(step)
-        from .fault_text import cut_phrases
-
         return self.action_text(step) + "".join(cut_phrases(step))
 
     def action_text(self, step: TraceStep) -> str:
         # A hand-written model may use the same action names for other things. So describe a fault
         # only for a tick or a step with a `fairness_class`: those were compiled from a network.
         may_be_fault = step.action in FAULT_ACTIONS or has_tcp_or_time(step.model)
-        if is_tick(step.step) or (step.step.fairness_class and may_be_fault):
-            from .fault_text import fault_headline
-
-            if text := fault_headline(step):
-                return text
+        may_have_headline = is_tick(step.step) or (step.step.fairness_class and may_be_fault)
+        if may_have_headline and (text := fault_headline(step)):
+            return text
         arguments = self.shown_arguments(step)
         consumed_slot = step.step.footprint.takes
         show = self.format_message if "from" in arguments else self.show
@@ -255,8 +267,6 @@ class NodePresenter(Presenter):
             values["message"] = next((self.show(args[1]) for args in inputs), values["message"])
         text = HEADLINES[step.action].format_map(values)
         if LinkSlots.of(step.model).live:
-            from .tcp_text import connection_suffix
-
             text += connection_suffix(step, self)
         return text
 
@@ -307,8 +317,6 @@ class NodePresenter(Presenter):
             is_addressed = name == step.arguments.get("node") or events & {"receive", "returned"}
             # If the runtime has `entry_points`, the handlers are not the user's code, so skip them.
             if is_addressed and not node.kind.__runtime__.entry_points:
-                from .lines import ignoring_line
-
                 hooks = NetworkHooks.of(self.network)
                 with self.rerunning():
                     line = ignoring_line(step, after[name], hooks.hides_file)
@@ -318,10 +326,8 @@ class NodePresenter(Presenter):
     def with_lines(self, step: TraceStep, changes: Iterable[SlotChange]) -> list[SlotChange]:
         """Return a step's changes, each with the lines of the user's code that have made it."""
         changes = [*changes]
-        if not any(each.path for each in changes):  # avoid the import below
+        if not any(each.path for each in changes):  # then `line_watch.py` need not be loaded
             return changes
-        from roamcheck.checker.counterexamples.wording.line_watch import lines_changing
-
         of_node = cache(lambda node: self.changing_lines(step, node))
         with self.rerunning():
             return [
@@ -331,15 +337,11 @@ class NodePresenter(Presenter):
 
     def changing_lines(self, step: TraceStep, node: str) -> list[tuple[str, SourceLine]]:
         """Return (attribute path, source line) for each change to a node in a step, in order."""
-        from .lines import changing_lines
-
         return changing_lines(step, node)
 
     def choices(self, step: TraceStep) -> list[SlotChange]:
         if not may_have_chosen(step.before):
             return []
-        from .choices import step_choices
-
         with self.rerunning():
             return [*step_choices(step)]
 
@@ -353,8 +355,6 @@ class NodePresenter(Presenter):
             # Channels over tcp are left to `message_changes`, which names their connections.
             is_connection = links.channels.get(slot) in links.live.values()
             if spec.name in histories:
-                from roamcheck.checker.counterexamples.traces.call_tables import note_changes
-
                 of_nodes += note_changes(spec.name, step, slot)
             elif isinstance(step.before[slot], NodeState):
                 of_nodes += self.slot_changes(step, slot, is_channel=False)
@@ -363,14 +363,10 @@ class NodePresenter(Presenter):
         of_nodes += self.runtime_changes(step)
         if not links.live:
             return [*of_nodes, *self.losses(step), *others]
-        from .fault_text import message_changes
-
         return [*of_nodes, *message_changes(step), *self.losses(step), *others]
 
     def losses(self, step: TraceStep) -> list[SlotChange]:
         """Return a line for each message that a step loses or returns, other than its input."""
-        from .losses import dropped_lines, unsent_lines
-
         sends = fates.unsent_messages(step.model, step.events)
         if self.is_stored:
             return [*unsent_lines(self, (each for each in sends if each.cause == DISCARDED))]
@@ -380,20 +376,14 @@ class NodePresenter(Presenter):
         """Return a step's changes to the nodes' timers and TCP connections."""
         if not has_tcp_or_time(step.model):
             return []
-        from .fault_text import timer_changes
-
         has_connections = LinkSlots.of(step.model).live
         connections = self.connection_changes(step) if has_connections else ()
         return [*timer_changes(step), *connections]
 
     def connection_changes(self, step: TraceStep) -> Iterable[SlotChange]:
-        from .tcp_text import connection_changes
-
         return connection_changes(step)
 
     def link_line(self, step: TraceStep) -> LinkLine | None:
-        from .tcp_text import link_line
-
         return link_line(step)
 
     def slot_changes(self, step: TraceStep, slot: int, is_channel: bool) -> Iterator[SlotChange]:
@@ -412,8 +402,6 @@ class NodePresenter(Presenter):
             position = 0 if slot == step.step.footprint.takes else index_of(old, step.consumed)
             old = old[:position] + old[position + 1 :]
         if is_channel and isinstance(old, tuple) and old and not self.is_stored:
-            from .losses import without_removed
-
             old = without_removed(step, slot, old)  # `losses` describes the removed messages
         if is_same(old, new):
             return iter(())
@@ -422,8 +410,6 @@ class NodePresenter(Presenter):
         if spec.requester:
             return self.request_changes(step, name, old, new)
         if is_channel and type(old) is tuple and type(new) is tuple and not self.is_stored:
-            from roamcheck.checker.counterexamples.traces.queue_changes import multiset_difference
-
             ends = LinkSlots.of(step.model).channels[slot]
             if not [*multiset_difference(old, new)]:
                 return (sending(*ends, show(each)) for each in multiset_difference(new, old))
@@ -439,8 +425,6 @@ class NodePresenter(Presenter):
     def request_changes(
         self, step: TraceStep, slot: str, old: Any, new: Any
     ) -> Iterator[SlotChange]:
-        from .dial_text import request_changes
-
         return request_changes(step, slot, old, new)
 
     def describes_messages(self, state: State) -> bool:
@@ -449,37 +433,24 @@ class NodePresenter(Presenter):
 
     def slot_lines(self, value: Value) -> list[str]:
         """Format one state variable in full: a node, the remaining budget or a channel."""
-        from . import slot_text
-
         return slot_text.value_lines(self, value)
 
     def labelled_slot_lines(
         self, spec: SlotSpec, value: Value, connection_text: Callable[[int], str] = str
     ) -> list[str]:
-        from . import slot_text
-
         return slot_text.labelled_lines(self, spec.name, value, connection_text)
 
     def notes(self, trace: Trace) -> list[str]:
         notes = [WEAK_FAIRNESS] if self.network and trace.cycle_row is not None else []
         has_timeout = any(EVENTS.get(step.action) == "timeout" for step in trace.steps)
         if self.network and has_timeout and trace.time is None:
-            from .timer_order import timer_order_notes
-
             with self.rerunning():
                 notes += timer_order_notes(trace)
         if not LinkSlots.of(trace.model).live:
             return notes
-        from .replies import stray_reply_notes
-
         return [*stray_reply_notes(trace), *notes]
 
     def messages(self, trace: Trace) -> list[TrackedMessage]:
-        from roamcheck.checker.counterexamples.traces.tracking import (
-            sender_handles_returns,
-            track_messages,
-        )
-
         initial = trace.vectors[0]
         is_returnable = sender_handles_returns(self.nodes(trace.model, initial))
         track = partial(track_messages, trace.model, initial, trace.steps, is_returnable)
@@ -496,13 +467,9 @@ class NodePresenter(Presenter):
         return property_places(functions, NetworkHooks.of(self.network).hides_file)
 
     def clues(self, trace: Trace) -> tuple[Clue, ...]:
-        from roamcheck.checker.counterexamples.clues.finder import find_clues
-
         return find_clues(trace, lambda: self.investigation(trace))
 
     def investigation(self, trace: Trace) -> Investigation:
-        from roamcheck.checker.counterexamples.clues.investigation import Investigation
-
         return Investigation(trace, NetworkHooks.of(self.network).hides_file)
 
     def explain(self, trace: Trace) -> str:
@@ -513,8 +480,6 @@ class NodePresenter(Presenter):
         if not rounds and trace.length <= VERY_LONG:
             draft = [[*self.step_lines(step)] for step in trace.merged_steps]
         if trace.length > VERY_LONG or not fits(draft):  # a short trace need not load the module
-            from .folding import Folding, clipped_line
-
             folding = Folding(trace, self.step_lines, rounds, draft)
             if folding.hides_repetitions():
                 text = joined(trace, [*folding.lines()], conclusion(trace, clipped_line))
@@ -523,8 +488,6 @@ class NodePresenter(Presenter):
         return "\n".join([*(note_lines(UNFOLDING) if rounds else ()), *start, joined(trace, draft)])
 
     def focus(self, trace: Trace) -> tuple[str, Sequence[int]]:
-        from .rounds import last_truth_steps
-
         with self.rerunning():
             return "", last_truth_steps(trace) if self.has_rounds(trace) else ()
 
@@ -532,8 +495,6 @@ class NodePresenter(Presenter):
         return self.network is not None and trace.time is not None
 
     def natural_folds(self, trace: Trace) -> Sequence[Fold]:
-        from .folding import Folding
-
         with self.rerunning():
             folding = Folding(trace, self.step_lines, *self.round_folds(trace))
             return folding.page_folds(folding.hides_repetitions())
@@ -542,8 +503,6 @@ class NodePresenter(Presenter):
         """Return the timer rounds to hide and, if there are any, each step's remaining lines."""
         if not self.has_rounds(trace):
             return (), ()
-        from .rounds import folded_lines, round_folds
-
         with self.rerunning():
             rounds = round_folds(trace)
         return rounds, [*folded_lines(trace, rounds)] if rounds else ()
@@ -553,13 +512,9 @@ class NodePresenter(Presenter):
         lost = self.start_losses(trace)
         if len(trace.model.initial_states) == 1:
             return ["   0  the nodes start", *lost] if lost else []
-        from . import slot_text
-
         return [*slot_text.initial_lines(self, trace, may_have_chosen(trace.vectors[0])), *lost]
 
     def start_losses(self, trace: Trace) -> list[str]:
-        from .losses import unsent_lines
-
         sends = fates.unsent_at_start(trace.model, trace.vectors[0])
         return [f"{INDENT}{line}" for line in unsent_lines(self, sends)]
 

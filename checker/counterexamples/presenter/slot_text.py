@@ -24,6 +24,7 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.snapshot import Snapshot
 
 from .fault_text import format_due
+lazy from .choices import initial_choices
 
 
 class Wording(Protocol):
@@ -87,8 +88,6 @@ def initial_lines(presenter: Wording, trace: Trace, has_choices: bool) -> list[s
         if isinstance(value, NodeState) and not value.up:
             lines.append(f"{INDENT}{name} crashes in start")
     if has_choices:
-        from .choices import initial_choices
-
         with presenter.rerunning():
             lines += [f"{INDENT}{choice}" for choice in initial_choices(trace)]
     return lines

@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from roamcheck.checker.counterexamples.wording.display import display_violation
 from roamcheck.checker.counterexamples.wording.paths import excerpt
@@ -24,9 +23,9 @@ from .offending import earlier_texts, offending_lines, readable_values
 from .printing import for_nodes, note_lines
 from .spaces import ReferenceSpace
 from .trace import Trace, numbers_of
-
-if TYPE_CHECKING:
-    from .reasons import Because
+lazy from .call_tables import call_table
+lazy from .lassos import culprits
+lazy from .reasons import Because, find_reasons, returned_message
 
 # How a lasso violates each kind of property, for display. The text in the trace file says only that
 # the execution never ends.
@@ -61,8 +60,6 @@ def displayed_violation(trace: Trace) -> Violation | None:
         repeats_name = text.replace(" ", "_") == trace.property  # the text would add nothing
         liveness_kinds = CYCLE_FAILURES if is_lasso else [PropertyKind.LEADS_TO]
         if prop and prop.kind in liveness_kinds:
-            from .lassos import culprits
-
             start = trace.length if trace.loop_start is None else trace.loop_start
             blamed = culprits(trace.model, prop, trace.vectors, start)
             names = [name for name in blamed if name in nodes and not is_hidden(name)]
@@ -96,8 +93,6 @@ def message_in_cycle(trace: Trace, prop: Property) -> str:
     """
     if trace.violation is None or trace.model.is_scenario:
         return ""
-    from .reasons import returned_message
-
     path = trace.unfolded
     return returned_message(trace.model, prop, trace.violation, path.vectors, path.loop_start)
 
@@ -164,8 +159,6 @@ def false_parts(trace: Trace, may_be_whole: bool = False) -> list[Because]:
     """Return the elements or parts of the property that make it false."""
     if trace.prop is None or trace.violation is None or trace.has_hidden_property:
         return []
-    from .reasons import find_reasons
-
     states = trace.unfolded.vectors
     loop = trace.unfolded.loop_start
     # `suppress` must enclose `imports()`, which raises its errors about user code only on exit.
@@ -185,8 +178,6 @@ def call_lines(trace: Trace) -> list[str]:
     slots = [s for name, s in history_slots(trace.model).items() if name in named]
     if not slots:
         return []
-    from .call_tables import call_table
-
     return [line for slot in slots for line in call_table(slot, trace.vectors, trace.steps)]
 
 

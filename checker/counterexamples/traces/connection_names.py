@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import field, replace
-from typing import TYPE_CHECKING
 
 from roamcheck.model.interface import Model, State
 from roamcheck.nodes.analysis.connection_parameter import connection_passing
@@ -19,9 +18,7 @@ from roamcheck.nodes.snapshot import node_class
 from roamcheck.nodes.support.records import record
 
 from .links import ConnectionEnd, LinkSlots, Transition
-
-if TYPE_CHECKING:
-    from .connection_events import End
+lazy from .connection_events import End, learned_end
 
 
 @record(frozen=True, slots=True)
@@ -51,8 +48,6 @@ class ConnectionNames:
 
     def after(self, step: Transition, opened: Iterable[list[End]]) -> ConnectionNames:
         """Return the names after a step. `opened` has the ends of each new connection."""
-        from .connection_events import learned_end
-
         by_end = dict(self.by_end)
         if learned := learned_end(step):
             by_end[learned.end] = by_end[learned.provisional]

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from roamcheck.model.compiler.channels import payload
 from roamcheck.model.compiler.execution import Event
@@ -19,9 +19,7 @@ from roamcheck.nodes.values.identity import identity
 
 from .links import DELIVERIES as DELIVERIES
 from .links import LinkSlots, Transition
-
-if TYPE_CHECKING:
-    from .connection_names import ConnectionNames
+lazy from .connection_names import ConnectionNames
 
 # The values appear in `replay --json`.
 DELIVERED = "taken"

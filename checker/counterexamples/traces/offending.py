@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from roamcheck.checker.counterexamples.wording.paths import MAX_VALUE
 from roamcheck.checker.counterexamples.wording.readable import fold, readable
@@ -18,9 +18,7 @@ from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
 
 from .printing import rows
-
-if TYPE_CHECKING:
-    from .reasons import Because
+lazy from .reasons import Because
 
 Values = tuple[tuple[str, str], ...]
 

@@ -18,6 +18,7 @@ from .fates import (
     ExecutedStep,
 )
 from .links import LinkSlots, QueueKey
+lazy from .connection_events import learned_end
 
 
 def queue_changes(
@@ -49,8 +50,6 @@ def renumbered_queues(executed: ExecutedStep) -> dict[QueueKey, QueueKey]:
     """Map a queue's old key to its new one, if the step gives its connection a final number."""
     if executed.step.action != "learn":
         return {}
-    from .connection_events import learned_end
-
     if (learned := learned_end(executed)) is None:
         return {}
     node, peer, number = learned.end

@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import partial
 from itertools import islice
 from types import GeneratorType, ModuleType
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from roamcheck.checker.counterexamples.wording.readable import (
     field_names,
@@ -25,12 +25,11 @@ from roamcheck.model.interface import Model, Predicate, Property, PropertyKind, 
 from roamcheck.nodes.analysis.origins import is_user_code, location
 from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.violation import Violation
+lazy from roamcheck.nodes.analysis.reasons import Named, Reason
 
 from .spaces import ReferenceSpace
 from .violations import is_same_violation
-
-if TYPE_CHECKING:
-    from roamcheck.nodes.analysis.reasons import Named, Reason
+lazy from .lassos import unmet_premises
 
 Texts = list[tuple[str, str]]  # source texts, each with the text of its value
 
@@ -119,8 +118,6 @@ def false_predicates(
     space = ReferenceSpace(model)
     start = len(states) - 1 if loop is None else loop
     if prop.kind is PropertyKind.LEADS_TO:
-        from .lassos import unmet_premises
-
         yield from ((goal, states[-1]) for _, goal in unmet_premises(space, prop, states, start))
         return
     for predicate in prop.predicates:

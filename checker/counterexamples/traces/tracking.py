@@ -7,7 +7,7 @@ channels are compared before and after each step.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from roamcheck.checker.counterexamples.wording.published import message_data, message_kind
 from roamcheck.model.compiler.layout import Channel
@@ -37,9 +37,7 @@ from .fates import (
 )
 from .links import LinkSlots, QueueKey
 from .queue_changes import multiset_difference, queue_changes, renumbered_queues
-
-if TYPE_CHECKING:
-    from .connection_names import ConnectionNames
+lazy from .connection_names import ConnectionNames
 
 
 def send_records(messages: Sequence[TrackedMessage], step: int) -> list[dict[str, Any]]:
@@ -109,8 +107,6 @@ def track_messages(
     slots = LinkSlots.of(model)
     names = None
     if slots.live:  # only a trace over tcp has connections to name
-        from .connection_names import ConnectionNames
-
         names = ConnectionNames.initially(model, initial)
     messages = [
         sent_message(key, payload, 0, names)

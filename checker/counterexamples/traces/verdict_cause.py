@@ -19,6 +19,8 @@ from roamcheck.nodes.violation import Violation
 from .conclusion import displayed_violation, earlier_node_texts, false_parts, violation_line
 from .offending import MAX_VALUES, item_rank
 from .trace import Trace
+lazy from .needed_choices import choice_hints
+lazy from .optional_steps import optional_step_hints
 
 LIVENESS_KINDS = (PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.LEADS_TO, PropertyKind.RUN)
 CAUSE_WIDTH = 78
@@ -82,8 +84,6 @@ def idle_hints(trace: Trace) -> list[str]:
         return []
     if not any(step.kind is StepKind.MAY for step in trace.model.steps):
         return []
-    from .optional_steps import optional_step_hints  # most models need not load it
-
     return optional_step_hints(trace)
 
 
@@ -93,8 +93,6 @@ def chance_hints(trace: Trace) -> list[str]:
     runtime = getattr(trace.system, "runtime", None)
     if trace.model.is_scenario or not (has_ways and runtime and runtime.has_cheap_states):
         return []
-    from .needed_choices import choice_hints  # most models need not load it
-
     return choice_hints(trace)
 
 

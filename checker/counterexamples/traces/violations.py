@@ -17,6 +17,8 @@ from roamcheck.nodes.masking import masked, masked_data
 from roamcheck.nodes.violation import Violation
 
 from .spaces import StateSpace
+lazy from .deadlines import late_violations, undisturbed_time
+lazy from .lassos import has_unmet_premise, lasso_violations
 
 
 def find_violations[S: Hashable](
@@ -34,14 +36,10 @@ def find_violations[S: Hashable](
     if loop is None:
         result = finite_violations(space, prop, states)
         if isinstance(result, str) and prop.deadline is not None:
-            from .deadlines import late_violations, undisturbed_time
-
             undisturbed = undisturbed_time(space, steps, states)
             late = late_violations(space, prop, undisturbed, states[-1])
             result = late or f"{prop.name} is not late at its end, and {result}"
     else:
-        from .lassos import lasso_violations
-
         result = lasso_violations(space, prop, steps, states, loop)
     return result or f"{prop.name} holds at its end"
 
@@ -70,8 +68,6 @@ def finite_violations[S: Hashable](
     ) and not space.may_stay(last):
         return "the execution cannot end in the last state: a move or a fair step remains"
     if kind is PropertyKind.LEADS_TO:
-        from .lassos import has_unmet_premise
-
         # The execution stays in its last state forever.
         unmet = has_unmet_premise(space, prop, states, len(states) - 1)
         return [Violation("the execution ends here", describes_failure=True)] if unmet else []

@@ -8,15 +8,13 @@ durations.
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from roamcheck.nodes.errors import ReplayMismatch
+lazy from roamcheck.checker.verdicts.conflict import Conflict
 
 from .elapsed import is_tick
 from .trace import Trace, TraceStep
-
-if TYPE_CHECKING:
-    from roamcheck.checker.verdicts.conflict import Conflict
+lazy from .timing import Timing, solve, with_times
 
 
 class ImpossibleTiming(ReplayMismatch):
@@ -36,8 +34,6 @@ def in_real_time(trace: Trace, outlasts: int | None = None) -> Trace:
     """
     if not trace.is_widened:
         return trace
-    from .timing import Timing, solve, with_times
-
     trace = trace.unfolded
     timing = solve(trace.model, trace.steps, trace.loop_start, outlasts)
     if not isinstance(timing, Timing):

@@ -26,6 +26,8 @@ from roamcheck.nodes.values.identity import identity, index_of, is_same, node_id
 from .paths import PathText, diff_paths
 from .published import message_kind, message_text
 from .readable import readable
+lazy from .edits import format_change
+lazy from .object_diff import diff_objects
 
 MAX_LINES = 3  # the most source lines that are shown for one change
 
@@ -135,8 +137,6 @@ def diff_values(old: Value, new: Value, is_stored: bool = False) -> Iterator[str
     def replacement(was: Any, now: Any) -> str:
         if is_stored:
             return f"{show(was)} → {show(now)}"
-        from .edits import format_change  # only a trace needs it
-
         return format_change(show(was), show(now))
 
     match old, new:
@@ -182,8 +182,6 @@ class NodeWording:
     def changes(self, old: Snapshot, new: Snapshot, is_stored: bool) -> Iterable[str]:
         if is_stored:
             return diff_paths(old.paths(), new.paths())
-        from .object_diff import diff_objects
-
         return diff_objects(old, new)
 
     def link_changes(self, node: str, old: NodeState, new: NodeState) -> Iterable[SlotChange]:

@@ -14,6 +14,8 @@ from roamcheck.checker.support.text import escape_controls, format_ranges, text_
 from roamcheck.checker.verdicts.ending import Citation, Clue, Command, Ending, Word
 from roamcheck.checker.verdicts.exit_code import ExitCode
 
+lazy from .keywords import as_keywords
+
 Paint = Callable[[str, str], str]  # styles a text, given the name of a style of the library `rich`
 Rows = Mapping[str, Sequence[str]]  # the lines of each label
 
@@ -76,8 +78,6 @@ def closing_lines(ending: Ending, is_verbose: bool = False, paint: Paint = unpai
 
 def closing_text(ending: Ending, is_verbose: bool = False) -> str:
     """Return the closing block for Python or pytest: with keywords for flags, and no exit code."""
-    from .keywords import as_keywords  # the command line does without it
-
     facts = [f.reworded(f.label, as_keywords(f.text)) for f in map(as_fact, ending.facts)]
     # The cause of a failure is the user's own text, so flags in it are not translated.
     cause = ending.cause if ending.word is Word.FAILED else as_keywords(ending.cause)

@@ -6,6 +6,7 @@ Like `shortening.py`, these functions take texts and not objects.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+lazy from difflib import SequenceMatcher
 
 from roamcheck.checker.support.text import plural
 
@@ -59,8 +60,6 @@ def set_edits(old: Sequence[str], new: Sequence[str]) -> Iterator[str]:
 
 def list_edits(old: Sequence[str], new: Sequence[str]) -> Iterator[str]:
     """Yield each run of removed items with its old index, and of added items with its new index."""
-    from difflib import SequenceMatcher  # slow to import
-
     start = 0
     while start < min(len(old), len(new)) and old[start] == new[start]:
         start += 1

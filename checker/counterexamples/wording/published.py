@@ -8,6 +8,11 @@ from __future__ import annotations
 import sys
 from typing import Any
 
+lazy from roamcheck.model.papers.encoding import to_data
+lazy from roamcheck.spec.messages import KINDS, Unparsed, describe
+lazy from roamcheck.spec.own import OWN_KINDS
+lazy from roamcheck.spec.state import Broker, Publisher, Subscriber
+
 
 def message_kind(value: object) -> str | None:
     """Return the kind of a message, such as "SUB", or None if the value is no such message.
@@ -18,23 +23,15 @@ def message_kind(value: object) -> str | None:
     if type(value).__module__ != "roamcheck.spec.messages":
         if "roamcheck.spec.own" not in sys.modules:  # then no variant has declared a message
             return None
-        from roamcheck.spec.own import OWN_KINDS
-
         return OWN_KINDS.get(type(value))
-    from roamcheck.spec.messages import KINDS, Unparsed
-
     return value.kind if type(value) is Unparsed else KINDS.get(type(value))
 
 
 def message_text(message: Any) -> str:
-    from roamcheck.spec.messages import describe
-
     return describe(message)
 
 
 def message_data(message: Any) -> Any:
-    from roamcheck.model.papers.encoding import to_data
-
     return to_data(message)
 
 
@@ -43,6 +40,4 @@ def is_published_node(value: object) -> bool:
     # Compare module names first, so that other models never import `roamcheck.spec.state`.
     if all(base.__module__ != "roamcheck.spec.state" for base in type(value).__mro__):
         return False
-    from roamcheck.spec.state import Broker, Publisher, Subscriber
-
     return isinstance(value, Broker | Subscriber | Publisher)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from roamcheck.checker.engines.context import SearchContext, SymmetryGroup
 from roamcheck.checker.verdicts.verdict import LIVENESS_KINDS, SYMMETRY, Exploration
@@ -17,14 +17,13 @@ from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.compiler.predicates.properties import declared_properties
 from roamcheck.model.interface import Model, Predicate, Property, Step
+lazy from roamcheck.model.classes.lowering import Lowering
 
 from .applicability import SymmetryUnavailable
 from .canonical import Symmetry
 from .handlers import SymmetricCompiler
 from .predicates import PredicateCheck
-
-if TYPE_CHECKING:
-    from roamcheck.model.classes.lowering import Lowering
+lazy from .class_nodes import SnapshotRenamer
 
 
 def symmetric_compiler(
@@ -40,8 +39,6 @@ def symmetric_compiler(
     if lowering is None:
         compiler.prepare(None)
     else:
-        from .class_nodes import SnapshotRenamer  # not loaded for frozen nodes
-
         compiler.prepare(SnapshotRenamer(lowering))
     return compiler
 

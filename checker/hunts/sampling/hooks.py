@@ -6,22 +6,16 @@ for plain nodes, and are imported on first use.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from roamcheck.nodes.runtime import Hooks
+lazy from roamcheck.checker.core.networks.system import NetworkSystem
 
-if TYPE_CHECKING:
-    from roamcheck.checker.core.networks.system import NetworkSystem
-
-    from .forward_runs import ForwardRuns
-    from .live_runs import Sampling
+lazy from .forward_runs import ForwardRuns
+lazy from .live_runs import Sampling
 
 
 class HuntHooks(Hooks):
     def sampling(self) -> Sampling:
         """Return the object that draws, shrinks and confirms the sampler's runs."""
-        from .live_runs import Sampling
-
         return Sampling()
 
     def forward_runs(

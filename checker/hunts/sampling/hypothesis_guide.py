@@ -17,16 +17,13 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import count
 from random import Random
-from typing import TYPE_CHECKING
 
 from hypothesis import Phase, seed, target
 from hypothesis import strategies as st
 
 from .hypothesis_calls import draw_item, nestable_given, quiet_settings, without_cache_folder
 from .mixes import DIGIT_BITS, MIX_LENGTH, varied
-
-if TYPE_CHECKING:
-    from .strategy import Runs
+lazy from .strategy import Runs
 
 # The number of examples in one Hypothesis test. Hypothesis generates the first half, and then tries
 # to improve the best of them.

@@ -17,7 +17,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from random import Random
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from roamcheck.checker.core.audit.network_lockstep import NetworkLockstep
 from roamcheck.checker.core.live.direct import DirectExecutor, has_direct_steps
@@ -38,15 +38,13 @@ from roamcheck.nodes.calls.built_sets import LiveOrders
 from roamcheck.nodes.errors import HandlerError, RebuildModel
 from roamcheck.nodes.runtime import Runtime
 from roamcheck.nodes.warning_codes import Code
+lazy from roamcheck.model.classes.lowering import ClassNodes
 
 from .following import follow, make_lockstep
 from .known_steps import Taken, take_known_steps
 from .mixes import Planner
 from .sampler import NeedsGraph, Sampler
 from .weights import Periods, Weigh, Weights, draw
-
-if TYPE_CHECKING:
-    from roamcheck.model.classes.lowering import ClassNodes
 
 SPOT_CHECKS = frozenset(32**n for n in range(5))  # the numbers of the runs that are always followed
 # A spot check compares at most this many steps. Each comparison replays all of a node's earlier

@@ -8,14 +8,11 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Sequence
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING
 
 from roamcheck.model.interface import Model
 
 from .weights import LazyWeights, Periods, Weigh, constant
-
-if TYPE_CHECKING:
-    from .strategy import Runs
+lazy from .strategy import Runs
 
 
 def uniform(runs: Runs, seed: int) -> None:

@@ -8,7 +8,6 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from time import monotonic
-from types import ModuleType
 
 from roamcheck.checker.core.refinement import Refinement
 from roamcheck.checker.core.results.assembly import (
@@ -45,6 +44,7 @@ from .evidence import Evidence
 from .live_runs import Ending, LiveRuns, Memory, live_runs, sampling_of
 from .sampler import NeedsGraph, RunLedger, Sampler, SamplingProgress, StopSampling
 from .strategy import Runs
+lazy from . import hypothesis_guide
 
 
 def search_system(
@@ -275,7 +275,7 @@ def run_strategy(
         if database is not None:
             runs.use_database(database)
         if options.strategy == "hypothesis":
-            import_hypothesis_guide().guided(runs, seed)
+            hypothesis_guide.guided(runs, seed)
         elif options.strategy == "swarm":
             random_walks.swarm(runs, seed)
         else:
@@ -295,13 +295,6 @@ def run_strategy(
     if sampler.error is not None:
         raise sampler.error
     return False
-
-
-def import_hypothesis_guide() -> ModuleType:
-    """Return the Hypothesis strategy, which is slow to import."""
-    from . import hypothesis_guide
-
-    return hypothesis_guide
 
 
 def shortest_lengths(

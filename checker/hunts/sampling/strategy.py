@@ -9,15 +9,15 @@ from __future__ import annotations
 
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+lazy from roamcheck.checker.stored.old_examples import retry_old_examples
 
 from .live_runs import LiveRuns
 from .mixes import Planner
 from .sampler import Sampler
 from .weights import Weigh
-
-if TYPE_CHECKING:
-    from .stored_runs import StoredRuns
+lazy from .hypothesis_calls import without_cache_folder
+lazy from .stored_runs import StoredRuns
 
 
 class Runs:
@@ -41,12 +41,6 @@ class Runs:
 
     def use_database(self, folder: Path) -> None:
         """Try the failing runs in `folder`, and store new ones there. Raises StopSampling."""
-        # These modules import Hypothesis, which is slow.
-        from roamcheck.checker.stored.old_examples import retry_old_examples
-
-        from .hypothesis_calls import without_cache_folder
-        from .stored_runs import StoredRuns
-
         with without_cache_folder():
             retry_old_examples(folder, self._sampler, self._live)
             self._stored = StoredRuns(folder, self._sampler)

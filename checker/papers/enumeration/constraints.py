@@ -11,7 +11,6 @@ import re
 from collections.abc import Callable
 from functools import partial
 from itertools import combinations
-from typing import TYPE_CHECKING
 
 import z3
 
@@ -33,9 +32,7 @@ from .space import (
     VOLATILE,
     Action,
 )
-
-if TYPE_CHECKING:
-    from .generator import ScenarioEncoding
+lazy from .generator import ScenarioEncoding
 
 Constraint = Callable[["ScenarioEncoding"], z3.BoolRef]
 PhraseBuilder = Callable[["ScenarioEncoding", re.Match[str]], z3.BoolRef]

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from roamcheck.checker.families.cause_wording import REMOVED_BY, WITHOUT_MOVES
 from roamcheck.checker.families.findings import Cause
@@ -25,13 +25,11 @@ from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.interface import SCENARIO_SEMANTICS, Model, state_after
 from roamcheck.spec.readings import AMENDED, READINGS, REPAIRED
 from roamcheck.spec.state import Subscriber, owed_events
+lazy from roamcheck.checker.papers.variants.linking import LinkedVariant
 
 from .confirmation import continuations, may_fail, with_property
 from .runs import BrokerRun, verb
 from .scenarios import model_steps
-
-if TYPE_CHECKING:
-    from roamcheck.checker.papers.variants.linking import LinkedVariant
 
 # The phrase that names each action, or kind of crash, in a cause. Opposite actions share a
 # phrase. A phrase's last word goes into the cause's key, so different phrases must end differently.

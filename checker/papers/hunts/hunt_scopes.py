@@ -21,6 +21,7 @@ from roamcheck.checker.papers.scopes.check import caveats
 from roamcheck.checker.papers.scopes.result import ResultOfScopes
 from roamcheck.checker.papers.scopes.scopes import Scope, Sizes, loses_messages
 from roamcheck.checker.support.options import EngineOptions
+lazy from roamcheck.checker.papers.scopes.search import ScopeSearch
 
 from .search import HuntSearch
 
@@ -108,10 +109,6 @@ class BrokerLadder(Ladder):
     search: HuntSearch
 
     def __init__(self, search: HuntSearch, scopes: list[Scope]) -> None:
-        from roamcheck.checker.papers.scopes.search import (
-            ScopeSearch,  # imported late, as it needs the compiled extension
-        )
-
         super().__init__(search)
         self.scopes = scopes
         # The name of a failure that `--regressions` ignored because the unchanged protocol has it

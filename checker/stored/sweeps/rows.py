@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pyarrow as pa
+lazy import pyarrow.compute as pc
 
 from roamcheck.nodes.warning_codes import Code
 
@@ -134,8 +135,6 @@ class RowUpgrade:
 
 
 def _numeric_loss(texts: pa.ChunkedArray) -> dict[str, pa.ChunkedArray]:
-    import pyarrow.compute as pc
-
     has_keys = pc.match_substring(texts, "=")
     rates = pc.if_else(has_keys, None, texts).cast(pa.float64())
     return {"loss": rates, "keyed_loss": pc.if_else(has_keys, texts, None)}

@@ -13,9 +13,11 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, NamedTuple, TextIO
+lazy from tempfile import TemporaryFile
 
 from roamcheck.model.support.formats import RESULT
 from roamcheck.nodes.support.quoting import printable
+lazy from roamcheck.model.support.format_versions import newer_version_problem
 
 from .files import FileError
 from .jsonlines import is_comment, parse_object
@@ -56,8 +58,6 @@ def is_result(file: TextIO) -> bool:
 
 def is_trace(file: TextIO) -> bool:
     """Return whether the file is a trace, but not one of a newer release."""
-    from roamcheck.model.support.format_versions import newer_version_problem
-
     header = first_record(file)
     marker = str(header.get("format"))
     is_newer = newer_version_problem(marker, header.get("version"))
@@ -124,8 +124,6 @@ def claim_folder(folder: Path) -> None:
         )
         with suppress(AttributeError, OSError):  # on Linux, avoid the slow import of `tempfile`
             return os.close(os.open(nearest_existing, os.O_TMPFILE | os.O_WRONLY, 0o600))
-        from tempfile import TemporaryFile
-
         TemporaryFile(dir=nearest_existing).close()
     except (OSError, ValueError) as error:
         reason = getattr(error, "strerror", None) or error

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pyarrow as pa
+lazy import pyarrow.compute as pc
 
 from roamcheck.checker.sweeps.jobs import PROVISIONAL
 from roamcheck.checker.sweeps.schema import FAILING, JOBS, SETTINGS, JobRow, Row
@@ -132,8 +133,6 @@ def judged_again(
 
     `refuted` has the numbers of these configurations, each with its refuted warnings.
     """
-    import pyarrow.compute as pc
-
     numbers = pa.array(refuted, pa.int64())
     changed = []
     for table in tables:
@@ -162,8 +161,6 @@ def distinct_rows(tables: Iterable[pa.Table]) -> tuple[set[str], set[Failure]]:
 
 def without_repeats(table: pa.Table) -> pa.Table:
     """Drop the rows that repeat another's SEARCH_KEYS, since Python reads millions too slowly."""
-    import pyarrow.compute as pc
-
     keys = {"is_search": table["seed"].is_valid()}
     for name in SEARCH_KEYS:
         column = table[name]
@@ -174,8 +171,6 @@ def without_repeats(table: pa.Table) -> pa.Table:
 
 
 def shortest_failures(table: pa.Table) -> list[Failure]:
-    import pyarrow.compute as pc
-
     failed = table.select(["number", "verdicts"]).filter(pc.equal(table["outcome"], "violated"))
     lists = failed["verdicts"].combine_chunks()
     entries = pa.Table.from_struct_array(lists.flatten())

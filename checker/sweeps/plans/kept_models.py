@@ -7,7 +7,7 @@ about the nodes.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.builder import NetworkBuilder
@@ -15,9 +15,7 @@ from roamcheck.model.compiler.layout import NodeLayout
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.compiler.steps import StepFactory
 from roamcheck.model.interface import Model
-
-if TYPE_CHECKING:
-    from roamcheck.model.classes.lowering import Lowering
+lazy from roamcheck.model.classes.lowering import Lowering
 
 
 class Build(NamedTuple):

@@ -32,6 +32,8 @@ from roamcheck.checker.sweeps.jobs import Job, JobList, signature
 from roamcheck.checker.sweeps.schema import JobRow, Row
 from roamcheck.model.rubric import Rubric, rubric_of
 from roamcheck.nodes.errors import ModelError, RoamcheckError
+lazy from roamcheck.checker.families.networks.system import hunt_of
+lazy from roamcheck.checker.hunts.networks.coverage.costs import measure_costs
 
 from .grid import Combination
 from .kept_models import KeepingBuilder
@@ -116,9 +118,6 @@ class NetworkChecker(JobChecker):
             return row | exception_columns(error)
 
     def cost(self, job: Job, rubric: Rubric) -> Row | None:
-        from roamcheck.checker.families.networks.system import hunt_of
-        from roamcheck.checker.hunts.networks.coverage.costs import measure_costs
-
         combination, world, index = job.payload
         target, context = self.models[index].target.unpack()
         of_graph = rubric.graph_parameters()

@@ -16,6 +16,7 @@ from tempfile import TemporaryFile
 from typing import Any, Final, NamedTuple
 
 import pyarrow as pa
+lazy import pyarrow.compute as pc
 
 from roamcheck.checker.sweeps.jobs import Job, JobList
 from roamcheck.checker.sweeps.schema import JobRow, Row, fails_only_strict, given_loss
@@ -88,8 +89,6 @@ def notable_rows(table: pa.Table) -> pa.Table:
     one with the shortest trace for each cause or property. The lowest seed wins a tie, so the
     choice does not depend on how the rows are split.
     """
-    import pyarrow.compute as pc
-
     numbers, seeds, codes, errors = (
         table[name].to_pylist() for name in ("number", "seed", "exit_code", "error")
     )

@@ -10,9 +10,9 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING
 
 import pyarrow as pa
+lazy from pyspark.sql import SparkSession
 
 from roamcheck.checker.stored.sweeps import layouts
 from roamcheck.checker.stored.sweeps.manifests import upgraded_manifest
@@ -26,9 +26,6 @@ from roamcheck.checker.sweeps.schema import JOBS, SETTINGS, VIOLATIONS, Row
 from roamcheck.checker.sweeps.stores.parquet import read_rows, to_table
 from roamcheck.checker.sweeps.stores.storage import LocalStore, RemoteStore, Store, open_store
 from roamcheck.checker.sweeps.stores.store import DELIVERY, DEVIATIONS, MANIFEST, SCOPES
-
-if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
 
 KINDS = (NETWORK, SCENARIOS, PROBABILITY, HUNT, SCOPES, DEVIATIONS, DELIVERY)
 

@@ -17,6 +17,8 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import unquote
 
 import pyarrow as pa
+lazy from pyspark.errors import AnalysisException
+lazy from pyspark.sql import DataFrame
 
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.sweeps.schema import INHERITED, JOBS, VIOLATIONS, JobRow
@@ -26,7 +28,7 @@ from .parquet import table_rows
 from .store import AMENDMENTS, MANIFEST, RECEIPT, Query, Store, WaveResult
 
 if TYPE_CHECKING:
-    from pyspark.sql import DataFrame, SparkSession
+    from pyspark.sql import SparkSession
 
 
 class ClusterStore(Store):
@@ -85,8 +87,6 @@ class RemoteStore(ClusterStore):
 
     def open_text(self, name: str) -> DataFrame | None:
         """Return the contents of a file, or of a folder's files; None if there is no such entry."""
-        from pyspark.errors import AnalysisException
-
         with self.translating_errors():
             try:
                 uri = frames.escape_glob(f"{self.location}/{name}")

@@ -8,18 +8,16 @@ from __future__ import annotations
 import pickle
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING
 
 import pyarrow as pa
+lazy from pyspark.sql import DataFrame as DataFrame
+lazy from pyspark.sql import SparkSession as SparkSession
+lazy from pyspark.sql.pandas.types import from_arrow_schema
+lazy from pyspark.sql.types import StructType
 
 from roamcheck.checker.cluster.failures import package_versions, require_same_versions
 from roamcheck.checker.stored.sweeps.rows import RowUpgrade
 from roamcheck.checker.sweeps.schema import JOBS, PRECEDENCE_SQL
-
-if TYPE_CHECKING:
-    from pyspark.sql import DataFrame as DataFrame
-    from pyspark.sql import SparkSession as SparkSession
-    from pyspark.sql.types import StructType
 
 type Summary[T] = Callable[[Iterable[pa.Table]], T]
 # Options passed to each write, so that the session's configuration is untouched.
@@ -30,8 +28,6 @@ WRITE_OPTIONS = {
 
 
 def spark_schema(schema: pa.Schema) -> StructType:
-    from pyspark.sql.pandas.types import from_arrow_schema
-
     return from_arrow_schema(schema)
 
 

@@ -10,14 +10,12 @@ import os
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
 from roamcheck.checker.cluster.failures import package_versions, require_same_versions
 
-if TYPE_CHECKING:
-    from .store import Store
+lazy from .store import Store
 
 
 @dataclass(frozen=True)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pyarrow as pa
+lazy from pyspark.sql import SparkSession
 
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.sweeps.schema import JOBS
@@ -16,9 +16,6 @@ from .cluster_stores import RemoteStore as RemoteStore
 from .local_store import LocalStore as LocalStore
 from .locations import parse_location as parse_location
 from .store import Store as Store
-
-if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
 
 
 def open_store(

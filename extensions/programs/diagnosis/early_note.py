@@ -13,6 +13,8 @@ from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.verdicts.diagnosis import Diagnosis
 from roamcheck.checker.verdicts.verdict import Progress
+lazy from roamcheck.checker.core.diagnosis.explain import quick_cycle
+lazy from roamcheck.programs.diagnosis.growth import history_advice
 
 SECONDS_BEFORE_NOTE = 2
 # The most handler calls to spend on finding a value that grows without bound. Models of three
@@ -41,9 +43,6 @@ def explaining(check: Check, progress: Observer | None) -> Observer:
         Only the first call looks for a value that keeps growing. Every call looks for unreadable
         objects that multiply the states, since those may show only later.
         """
-        from roamcheck.checker.core.diagnosis.explain import quick_cycle
-        from roamcheck.programs.diagnosis.growth import history_advice
-
         nonlocal has_sought_growth
         assert isinstance(builder.system, NetworkSystem)
         assert builder.class_nodes is not None

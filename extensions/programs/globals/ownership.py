@@ -34,7 +34,7 @@ from functools import cached_property, partial
 from itertools import islice
 from operator import call
 from types import CodeType
-from typing import TYPE_CHECKING, Any, Protocol, override
+from typing import Any, Protocol, override
 
 from roamcheck.model.classes.packets import is_immutable
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_origin, top_level
@@ -56,15 +56,13 @@ from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.discarded import COPIES
 from roamcheck.programs.runtime.refusals import RUNNING
 from roamcheck.programs.sealing import SealedGlobals, take_finalizers
+lazy from roamcheck.programs.runtime.loop import Loop
 
 from .caches import LibraryCaches, has_known_layout, may_hold_state
 from .classes import StepClasses
 from .loggers import Loggers
 from .real_times import WARNING, real_times
 from .variables import Cache, Environment, Global, Store, Variable, changed_global, native_variable
-
-if TYPE_CHECKING:
-    from roamcheck.programs.runtime.loop import Loop
 
 # Matches an address, possibly shortened, in the `repr` of a dict key within a path.
 ADDRESS = re.compile(r"(0x|\.\.\.x?)[0-9a-f]+(?=>)")

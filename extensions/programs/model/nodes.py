@@ -17,7 +17,7 @@ from contextlib import suppress
 from difflib import SequenceMatcher
 from functools import partial
 from itertools import permutations
-from typing import TYPE_CHECKING, Any, NamedTuple, cast, override
+from typing import Any, NamedTuple, cast, override
 from weakref import WeakKeyDictionary
 
 from roamcheck.model.classes.arguments import ArgumentGuard, Copies, Paths
@@ -45,9 +45,8 @@ from roamcheck.programs.runtime.settings import Bounds, Settings
 from roamcheck.programs.runtime.sockets.sizes import Sizes
 from roamcheck.programs.sqlite.listeners import LISTENER_STUBS
 from roamcheck.programs.sqlite.threads import AIOSQLITE_STUBS
-
-if TYPE_CHECKING:
-    from roamcheck.checker.core.networks.builder import NetworkBuilder
+lazy from roamcheck.checker.core.networks.builder import NetworkBuilder
+lazy from roamcheck.model.compiler.faults.ticks import exact_scale
 
 LIBRARY_STUBS = {
     "anyio": ANYIO_STUBS,
@@ -197,8 +196,6 @@ class ProgramNodes(ClassNodes):
         # The request for a rebuild has now been met. Clear it, or it would cause another one.
         self.precision.needed = None
         if self.network.latency is not None:
-            from roamcheck.model.compiler.faults.ticks import exact_scale
-
             # Clocks advance by the model's tick, which divides the latency and all known durations.
             self.precision.tick = exact_scale(self.network, learned).tick
 

@@ -16,7 +16,7 @@ import socket
 from collections.abc import Callable, Collection
 from contextlib import ExitStack
 from types import FrameType
-from typing import TYPE_CHECKING, Any, override
+from typing import Any, override
 
 from roamcheck.nodes.analysis.origins import origin_of
 from roamcheck.nodes.class_node import CURRENT
@@ -29,6 +29,7 @@ from roamcheck.nodes.guards.watches import Watch
 from roamcheck.nodes.warning_codes import CodedWarning
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.runtime.precision import precision_of
+lazy from roamcheck.nodes.guards.holes import Scope
 
 from .environment import INSTALLATION_MODULES
 from .frames import is_program_code
@@ -46,9 +47,7 @@ from .refusals import (
     stop,
 )
 from .sockets.endpoint import REAL_MEMBERS
-
-if TYPE_CHECKING:
-    from roamcheck.nodes.guards.holes import Scope
+lazy from .holes import ProgramRules, ProgramScope
 
 # The advice to give for each forbidden function, keyed by the name that the guards' hook reports.
 FORBIDDEN = {name.lstrip("_"): advice for name, advice in (*EVENTS.values(), *FUNCTIONS.items())}
@@ -177,14 +176,10 @@ class ProgramGuards(Guards):
         If all nodes are programs, it omits warnings about what is simulated for them, such as
         `os.environ`.
         """
-        from .holes import ProgramScope  # slow to import
-
         return ProgramScope() if self.has_only_programs else super().hole_scope()
 
     @override
     def order_holes(self) -> list[CodedWarning]:
-        from .holes import ProgramRules  # slow to import
-
         if self.has_only_programs:
             self.order_rules = ProgramRules(has_views=False)
         return super().order_holes()

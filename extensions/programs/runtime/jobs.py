@@ -25,7 +25,7 @@ from contextvars import Context, copy_context
 from functools import partial
 from importlib import import_module
 from queue import Queue
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, override
+from typing import Any, NamedTuple, Protocol, override
 
 from roamcheck.nodes.class_node import CURRENT, Effects, Node, handler_effects, reachable
 from roamcheck.nodes.learned import SettingKey
@@ -44,9 +44,7 @@ from .sockets.kernel import Kernel
 from .sockets.options import failure
 from .thread_locals import PoolThread, own_thread_locals
 from .time.clock import Clock
-
-if TYPE_CHECKING:
-    from .undoing import ProgramSavepoint
+lazy from .undoing import ProgramSavepoint
 
 # The highest default of `ThreadPoolExecutor`. More workers allow more orders of jobs.
 MAX_WORKERS = 32
@@ -277,8 +275,6 @@ class Job(Future[Any]):
         is_needed = precision.limit((self.loop.clock.name, "undone jobs"))
         if self.is_lookup or not (is_needed or precision.limits is None):
             return None
-        from .undoing import ProgramSavepoint  # most checks never get here
-
         effects = handler_effects("job")
         return effects.unguarded(ProgramSavepoint, effects)
 

@@ -11,7 +11,7 @@ it. This module also collects the assumptions and warnings for the verdict.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, NamedTuple, cast, override
+from typing import Any, NamedTuple, cast, override
 
 from roamcheck.nodes.learned import (
     COMMON_TIME,
@@ -24,10 +24,8 @@ from roamcheck.nodes.learned import (
     SettingKey,
 )
 from roamcheck.nodes.warning_codes import Code, CodedWarning
-
-if TYPE_CHECKING:
-    from roamcheck.model.classes.calls import NodeDefinition
-    from roamcheck.nodes.class_node import Effects
+lazy from roamcheck.model.classes.calls import NodeDefinition
+lazy from roamcheck.nodes.class_node import Effects
 
 LONGEST_SPAN = 1e8  # seconds; a greater number is a date, or infinite
 

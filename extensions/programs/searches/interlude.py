@@ -16,7 +16,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 from math import inf
-from typing import TYPE_CHECKING
 
 from roamcheck.checker.core.check import Check
 from roamcheck.checker.core.diagnosis.run import log_note
@@ -35,8 +34,7 @@ from roamcheck.programs.model.facts import ProgramFacts
 from roamcheck.programs.model.nodes import ProgramNodes, precision_in
 from roamcheck.programs.runtime.time.readings import ABSOLUTE
 
-if TYPE_CHECKING:
-    from .deviations.driver import Driver
+lazy from .deviations.driver import Driver
 
 WORK_BEFORE_LEVELS = 80_000  # units of work, about five to ten seconds
 MAX_STEPS = 100_000  # the first level of a cluster could otherwise hold the search up for an hour
@@ -121,8 +119,6 @@ class Interlude:
         return replace(result, warnings=(*result.warnings, warning))
 
     def new_driver(self) -> Driver:
-        from .deviations.driver import Driver  # a small check needs none of this
-
         return Driver.of_check(self.check, 1, self.progress)
 
     def count_work(self, state: LocalState) -> None:

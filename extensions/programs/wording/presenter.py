@@ -51,6 +51,8 @@ from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.support.records import record
 from roamcheck.programs.runtime.describe import bytes_text, segment_text
 from roamcheck.programs.segments import Post, Segment
+lazy from roamcheck.checker.core.audit.rerun import output_of
+lazy from roamcheck.checker.counterexamples.traces.tracking import Decoded
 
 from .deviations import deviation_texts
 from .errors import caught_errors, error_lines, errors_before_failure
@@ -73,10 +75,10 @@ from .steps import (
     timeout_headline,
     wait_records,
 )
+lazy from .compact_steps import CompactSteps
+lazy from .protocols import transcript as transcripts
 
 if TYPE_CHECKING:
-    from roamcheck.checker.counterexamples.traces.tracking import Decoded
-
     from .protocols.transcript import Transcript
 
 # In a trace that hangs, a node's library-only tasks share one line if there are more than this.
@@ -117,17 +119,17 @@ class ProgramPresenter(NodePresenter):
 
         The link is needed because tasks are described by running all earlier inputs again.
         """
-        from .protocols.transcript import Transcript
-
-        shared = previous.presenter if previous else replace(self, transcript=Transcript(trace))
+        shared = (
+            previous.presenter
+            if previous
+            else replace(self, transcript=transcripts.Transcript(trace))
+        )
         assert isinstance(shared, ProgramPresenter)
         return replace(step, previous=previous, presenter=replace(shared, step_number=step.number))
 
     @override
     def hidden_output(self, trace: Trace) -> str:
         """Return what the programs print along a trace, by running the trace once more."""
-        from roamcheck.checker.core.audit.rerun import output_of
-
         return output_of(trace)
 
     @override
@@ -193,9 +195,7 @@ class ProgramPresenter(NodePresenter):
 
     @override
     def decodings(self, trace: Trace) -> Mapping[int, Decoded]:
-        from .protocols.transcript import Transcript
-
-        transcript = Transcript(trace)
+        transcript = transcripts.Transcript(trace)
         decodings = dict(transcript.decodings())
         for index, decoded in decodings.items():
             if (text := super().description(transcript.messages[index].payload)) is not None:
@@ -312,8 +312,6 @@ class ProgramPresenter(NodePresenter):
                 return "\n".join([*start, joined(trace, steps)])
             if trace.deviations is None:
                 return "\n".join([*start, joined(trace, [*folded(trace, steps, ())])])
-            from .compact_steps import CompactSteps
-
             rounds = [*idle_rounds(trace)]
             short = [*CompactSteps(trace).lines(steps, rounds)]
             text = joined(trace, [*folded(trace, short, rounds)])

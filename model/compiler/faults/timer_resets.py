@@ -16,6 +16,7 @@ from roamcheck.model.compiler.layout import SlotName
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.interface import ClockedState, NodeState
 from roamcheck.nodes.values.identity import is_same
+lazy from roamcheck.model.compiler.dialling import enqueue
 
 from .base import Fault
 
@@ -92,8 +93,6 @@ def adds_nothing(execution: StepExecution, name: SlotName, items: Sequence[Any])
     """
     node, event, _ = execution.events[0]
     if event == "open_failed" and name == ("wish", node, ""):  # that step reads the queue
-        from roamcheck.model.compiler.dialling import enqueue
-
         queue = execution.source[name]
         return is_same(enqueue(queue, items, execution.layout.connections), queue)
     return not items

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Hashable
 from copy import copy
 from dataclasses import field
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Projection, Slot
@@ -22,8 +22,8 @@ from roamcheck.nodes.snapshot import ObjectLayer, is_snapshot, node_class
 from roamcheck.nodes.support.records import record
 from roamcheck.nodes.values.identity import encode_tuple, identity
 
-if TYPE_CHECKING:
-    from .node_copies import NodeIdentity
+lazy from .lazy_net import net_projections
+lazy from .node_copies import NodeIdentity
 
 
 @record(frozen=True)
@@ -97,8 +97,6 @@ class PropertyReads:
         frozen = [node for node in initial if is_record(node) and not is_snapshot(node)]
         if not frozen:  # mutable nodes never share an object, so `is` already works
             return None
-        from .node_copies import NodeIdentity
-
         kinds: set[Any] = set(map(type, frozen))
         all_reads = [projection.reads for projection in self.by_parameter.values()]
         is_recognized = self.is_analyzed and all(
@@ -121,8 +119,6 @@ class PropertyReads:
         value. None as the result means that the analysis knows nothing.
         """
         if "net" in self.by_parameter:
-            from .lazy_net import net_projections
-
             of_net = self.by_parameter["net"]
             return net_projections(self.compiler, of_net, of_net.reads, slots.values())
         if not self.by_parameter:

@@ -2,23 +2,24 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from roamcheck.app.cli.options.common import to_config
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker.loader import read_scenario
 from roamcheck.checker.questions.checks import Check
 from roamcheck.model.papers.scenario import Scenario
-
-if TYPE_CHECKING:
-    from roamcheck.checker.papers.config import ScenarioConfig
-    from roamcheck.checker.papers.costs import Cost
+lazy from roamcheck.checker.papers.config import ScenarioConfig
+lazy from roamcheck.checker.papers.costs import (
+    DEFAULT_MAX_STATES,
+    Cost,
+    require_countable_messages,
+    worst_case_cost,
+)
 
 
 def countable_config(question: Check) -> ScenarioConfig:
     """Return the target's configuration, or refuse it if its messages cannot be counted."""
-    from roamcheck.checker.papers.costs import require_countable_messages
-
     target = question.target
     scenario = target if isinstance(target, Scenario) else read_scenario(str(target))
     config = to_config(scenario, question)
@@ -28,8 +29,6 @@ def countable_config(question: Check) -> ScenarioConfig:
 
 def cost_record(config: ScenarioConfig, max_states: int | None) -> dict[str, Any]:
     """Return the `cost` entry of the JSON result. A null value means unbounded."""
-    from roamcheck.checker.papers.costs import DEFAULT_MAX_STATES, worst_case_cost
-
     with report.progress(f"{config.scenario.name}, cost") as observe:
         result = worst_case_cost(config, max_states or DEFAULT_MAX_STATES, observe)
     # A string is the reason why the cost could not be determined.

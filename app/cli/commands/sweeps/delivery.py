@@ -17,6 +17,7 @@ from roamcheck.checker.sweeps.report.summaries.kinds import DeliverySummary
 from roamcheck.checker.sweeps.report.wording import delivery as wording
 from roamcheck.checker.sweeps.schema import shown_warnings
 from roamcheck.checker.verdicts.ending import Ending
+lazy from roamcheck.app.pages.sweeps.delivery import render_delivery
 
 
 def print_delivery(summary: DeliverySummary, lines: report.JsonLines) -> Ending:
@@ -44,8 +45,6 @@ def report_delivery(
     html: str | None,
     lines: report.JsonLines,
 ) -> Ending:
-    from roamcheck.app.pages.sweeps.delivery import render_delivery
-
     reject_options(["strict", "accept"], NO_VERDICT)
     reject_options(["traces", "model"], "does not apply to a measurement, which has no traces")
     summary["figures"] = [*map(str, draw_sweep_figures(figures, summary))] if figures else []

@@ -9,6 +9,7 @@ from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.verdict import NONTERMINATION
 from roamcheck.model.network import TERMINATES
 from roamcheck.nodes.support.quoting import printable
+lazy from roamcheck.spec.messages import describe
 
 from .recording import RecordedStep, Recording
 
@@ -18,8 +19,6 @@ NOT_EXECUTED = "these steps were read from the file, and not executed"
 def step_line(step: RecordedStep) -> str:
     text = f"{step.number:4}  {step}"
     if step.message is not None:
-        from roamcheck.spec.messages import describe  # slow to import
-
         text += f"  {describe(step.message)}"
     if step.ticks:
         text += f"  after {plural(step.ticks, 'tick')}"

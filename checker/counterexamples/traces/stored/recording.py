@@ -9,16 +9,14 @@ import re
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from roamcheck.checker.counterexamples.traces.trace import TraceStep
 from roamcheck.model.interface import Model, State, Step
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.masking import split_at_names
 from roamcheck.nodes.violation import Violation
-
-if TYPE_CHECKING:
-    from roamcheck.checker.verdicts.deviation import Deviation
+lazy from roamcheck.checker.verdicts.deviation import Deviation
 
 
 class ModelNotNamed(UsageError):

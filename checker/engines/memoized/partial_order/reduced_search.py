@@ -24,6 +24,7 @@ from roamcheck.checker.support.system_memory import resident
 from roamcheck.checker.verdicts.verdict import Exploration, Progress, StepFailed
 from roamcheck.model.interface import Predicate, State
 from roamcheck.nodes.violation import Violation
+lazy from roamcheck.native.extension import SuccessorLoop
 
 from .stubborn import StubbornSets
 
@@ -217,8 +218,6 @@ def search_to_fixed_point(
 def enabled_steps(search: MemoizedSearch, row: Row) -> dict[int, Row]:
     """Return the successor of a state under each enabled step."""
     if native.is_built():
-        from roamcheck.native.extension import SuccessorLoop
-
         return SuccessorLoop(search, NEVER_ENABLED, BY_CHANNEL).successors(row)
     transitions = search.transitions(row, quiescent=False)
     return {step: after for step, after in transitions if after is not None}

@@ -11,6 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 import pyarrow as pa
+lazy from pyspark.sql.functions import broadcast, desc, expr
 
 from roamcheck.checker.cluster.actions import run_with_progress
 from roamcheck.checker.cluster.failures import SparkJobError
@@ -48,8 +49,6 @@ class SparkReader:
             yield name, self.collect(f"table {number} of {len(selections)}", select)
 
     def traces(self, wanted: Collection[TraceKey]) -> dict[TraceKey, Row]:
-        from pyspark.sql.functions import broadcast, expr
-
         def select() -> DataFrame:
             table = pa.table([*zip(*wanted, strict=True)], schema=WANTED)
             keys = broadcast(self.session.createDataFrame(table))
@@ -81,8 +80,6 @@ class SparkReader:
 
 def notable(jobs: DataFrame, columns: Collection[str]) -> DataFrame:
     """Return the exhaustive checks, the slowest searches, and the first searches with errors."""
-    from pyspark.sql.functions import desc
-
     jobs = jobs.select(*columns)
     searches = jobs.where("seed IS NOT NULL")
     slowest = searches.orderBy(desc("seconds"), "job").limit(MAX_SLOWEST_JOBS)
@@ -95,8 +92,6 @@ def tallied(jobs: DataFrame, tally: Tally) -> DataFrame:
 
     A list column is exploded only after grouping by whole lists, since many lists are equal.
     """
-    from pyspark.sql.functions import expr
-
     keys = [*tally.keys]
     if tally.fields:
         # Naming the fields lets Spark skip the others in the files, such as the text of a trace.

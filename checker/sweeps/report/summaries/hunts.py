@@ -33,6 +33,7 @@ from roamcheck.checker.sweeps.stores.store import HUNT, Store
 from roamcheck.checker.verdicts.gate import warnings_json
 from roamcheck.model.papers.scenario.parser import parse_scenario
 from roamcheck.nodes.errors import RoamcheckError
+lazy from roamcheck.checker.families.networks.settings import link_list
 
 from . import queries
 from .hunt_grid import cause_order
@@ -242,8 +243,6 @@ def example_order(row: JobRow) -> tuple[int, ...]:
 
 def example_network(row: JobRow) -> Row:
     if row["graph"] is not None:
-        from roamcheck.checker.families.networks.settings import link_list  # loads networkx
-
         graph = json.loads(row["graph"])
         description = f"Links at the start: {row.get('links') or link_list(graph)}."
         return {

@@ -9,8 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-if TYPE_CHECKING:  # a command must load without pyarrow, to print its install hint
-    from roamcheck.checker.sweeps.schema import JobRow, Row
+lazy from roamcheck.checker.sweeps.schema import JobRow, Row
 
 
 class Summary(dict[str, Any]):

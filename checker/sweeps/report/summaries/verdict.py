@@ -7,7 +7,6 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
@@ -33,11 +32,9 @@ from roamcheck.checker.verdicts.gate import Gate, warnings_json
 from roamcheck.checker.verdicts.unreached import Unreached
 from roamcheck.nodes.warning_codes import CodedWarning
 from roamcheck.spec.protocols import PROTOCOLS
+lazy from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict, judge_hunts
 
 from .unreached import unreached_code
-
-if TYPE_CHECKING:
-    from roamcheck.checker.sweeps.plans.hunts.verdict import HuntsVerdict
 
 
 @dataclass(frozen=True)
@@ -168,8 +165,6 @@ def judge_sweep(
     manifest = sweep_manifest(store)
     kind = manifest["kind"]
     if kind == HUNT:
-        from roamcheck.checker.sweeps.plans.hunts.verdict import judge_hunts  # slow to import
-
         return judge_hunts(store, gate)
     if kind == DEVIATIONS:
         return replace(judge_conclusion(store, gate), kind=kind, asked=manifest["asked"])

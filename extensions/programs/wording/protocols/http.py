@@ -9,13 +9,11 @@ from __future__ import annotations
 import re
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING
+
+lazy import h11
 
 from .units import Dialogue, Field, Shown, Stream, Unit, literal, phrase, valid_units
 from .websocket import frames
-
-if TYPE_CHECKING:
-    import h11
 
 REQUEST_LINE = re.compile(rb"[A-Z-]+ \S+ HTTP/1\.[01]\r?\n")
 # Headers that libraries add by themselves, which traces mostly hide. Any other header is the
@@ -70,8 +68,6 @@ class Reader:
         self.has_switched = False  # to another protocol
 
     def requests(self) -> Iterator[Unit]:
-        import h11
-
         while REQUEST_LINE.match(self.stream.data, self.position):
             yield from self.message(h11.Connection(h11.SERVER))
 
@@ -80,8 +76,6 @@ class Reader:
 
         Each request tells whether its response has a body, and whether it may switch protocols.
         """
-        import h11
-
         for request in requests:
             assert isinstance(request, h11.Request)
             headers = [(b"host", b""), *(each for each in request.headers if each[0] == b"upgrade")]
@@ -95,8 +89,6 @@ class Reader:
 
     def message(self, parser: h11.Connection) -> Iterator[Unit]:
         """Yield the units of one HTTP message, with one unit for each write of its body."""
-        import h11
-
         data, ends = self.stream
         fed = self.position
         for end in ends[bisect_right(ends, fed) :]:

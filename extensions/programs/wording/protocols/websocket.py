@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+lazy from wsproto.extensions import PerMessageDeflate
+lazy from wsproto.frame_protocol import FrameDecoder, MessageDecoder, Opcode
+
 from .units import Stream, Unit, literal
 
 
 def frames(stream: Stream, start: int, extensions: bytes, is_from_client: bool) -> Iterator[Unit]:
     """Yield the frames after the handshake. `extensions` are those that both ends use."""
-    from wsproto.extensions import PerMessageDeflate
-    from wsproto.frame_protocol import FrameDecoder, MessageDecoder, Opcode
-
     deflate = PerMessageDeflate()
     if extensions.startswith(deflate.name.encode()):
         deflate.finalize(extensions.decode())

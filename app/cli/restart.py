@@ -5,9 +5,9 @@ if it belongs to a script, profiler or debugger that merely calls the command.
 """
 
 import os
-import re
 import sys
-from contextlib import suppress
+lazy import re
+lazy from contextlib import suppress
 
 from roamcheck.checker.support.hash_seed import VARIABLE, hash_seed, is_seed
 lazy from roamcheck.checker.counterexamples.traces.stored.folder import read_header
@@ -39,10 +39,12 @@ def restart_under(seed: str) -> None:
     # Restart only if the arguments or the seed variable would change. Otherwise an option such as
     # -R, which overrides the seed, would cause endless restarts.
     if arguments != sys.orig_argv[1:] or os.environ.get(VARIABLE) != seed:
-        with suppress(OSError):
+        try:  # `suppress` would load `contextlib` into a process that is about to be replaced
             if os.name == "nt":
                 run_instead([sys.executable, *arguments], environment)
             os.execve(sys.executable, [sys.executable, *arguments], environment)
+        except OSError:
+            pass
 
 
 def heeding_environment(option: str) -> str:

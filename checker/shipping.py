@@ -27,8 +27,8 @@ from roamcheck.checker.cluster.workspace import (
     with_driver_paths,
 )
 from roamcheck.checker.core.loading.factories import as_params
-from roamcheck.checker.core.loading.projects import Project, model_errors
-from roamcheck.checker.core.networks.loading import LocatedTarget, locate, split_target
+from roamcheck.checker.core.loading.projects import LocatedTarget, Project, model_errors
+from roamcheck.checker.core.networks.loading import locate, split_target
 from roamcheck.checker.core.networks.system import ASSUMPTIONS, NetworkSystem
 from roamcheck.checker.core.system import System, json_digest
 from roamcheck.checker.targets import takes_params

@@ -14,10 +14,10 @@ from pathlib import Path
 
 import click
 
-from roamcheck.checker.loader import is_variant
 from roamcheck.checker.support.storage.outputs import PAGE, PLOT, RESULTS, TRACE, claim_file
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.quoting import printable
+lazy from roamcheck.checker.loader import is_variant
 
 lazy from .variants import with_protocol_options
 

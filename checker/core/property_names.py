@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from roamcheck.model.compiler.predicates.properties import function_label
+lazy from roamcheck.model.compiler.predicates.properties import function_label
 
 lazy from .function_matching import name_among
 

@@ -16,16 +16,6 @@ from pathlib import Path
 from types import NoneType
 from typing import Any
 
-from roamcheck.checker.counterexamples.traces.stored.network_format import (
-    PYTHON,
-    SlotText,
-    cached_stored_text,
-    exact_digest,
-    has_private_names,
-    portable_digest,
-    short_hash,
-    state_digest,
-)
 from roamcheck.checker.counterexamples.traces.stored.recording import (
     RecordedHeader,
     RecordedStep,
@@ -35,8 +25,6 @@ from roamcheck.checker.counterexamples.traces.trace import TraceStep
 from roamcheck.checker.support.hash_seed import hash_seed, is_seed, sample_hash
 from roamcheck.checker.support.storage import jsonlines
 from roamcheck.checker.support.storage.files import FileError
-from roamcheck.checker.support.storage.manifests import reject_newer
-from roamcheck.checker.verdicts.deviation import Deviation, DeviationKind, Postponed
 from roamcheck.checker.verdicts.verdict import NOT_QUIESCENT
 from roamcheck.model.compiler.layout import without_origin
 from roamcheck.model.interface import Model, State
@@ -44,16 +32,28 @@ from roamcheck.model.support.format_versions import all_versions, parse_release,
 from roamcheck.model.support.formats import NETWORK_TRACE
 from roamcheck.model.support.text import digest_text
 from roamcheck.nodes.violation import Violation
+lazy from roamcheck.checker.counterexamples.traces.stored.network_format import (
+    PYTHON,
+    SlotText,
+    cached_stored_text,
+    exact_digest,
+    has_private_names,
+    portable_digest,
+    short_hash,
+    state_digest,
+)
+lazy from roamcheck.checker.support.storage.manifests import reject_newer
+lazy from roamcheck.checker.verdicts.deviation import Deviation, DeviationKind, Postponed
 
-from .digests import (
+from .wording import current_violation
+lazy from .digests import (
     former_digests,
     has_unhashed_fields,
     lacks_released_digest,
     unsorted_portable_digest,
 )
-from .network_corrections import former_states, had_label, slots_beyond
-from .network_settings import predates_summaries
-from .wording import current_violation
+lazy from .network_corrections import former_states, had_label, slots_beyond
+lazy from .network_settings import predates_summaries
 
 # The most parallel connections that a file may declare between two nodes. Each enlarges every
 # state, so a damaged file could otherwise exhaust the memory.

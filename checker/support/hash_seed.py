@@ -5,13 +5,13 @@ Keep this module quick to import. Every command loads it, and may then restart w
 
 import os
 import sys
-from functools import cache
 lazy import ctypes
 
 VARIABLE = "PYTHONHASHSEED"
 RANDOM = "random"
 DEFAULT_SEED = "0"  # also that of PySpark's workers
 SEED_COUNT = 2**32
+FOUND: list[str] = []  # the answer of `hash_seed`; `functools.cache` is slow to import
 
 
 def is_seed(text: object) -> bool:
@@ -20,7 +20,6 @@ def is_seed(text: object) -> bool:
     return is_number and int(str(text)) < SEED_COUNT
 
 
-@cache
 def hash_seed() -> str:
     """Return the seed that is in effect, or RANDOM.
 
@@ -28,8 +27,10 @@ def hash_seed() -> str:
     """
     if not sys.flags.hash_randomization:
         return "0"
-    text = os.environ.get(VARIABLE, "").strip()
-    return str(int(text)) if is_seed(text) and is_in_effect(int(text)) else RANDOM
+    if not FOUND:
+        text = os.environ.get(VARIABLE, "").strip()
+        FOUND.append(str(int(text)) if is_seed(text) and is_in_effect(int(text)) else RANDOM)
+    return FOUND[0]
 
 
 def is_in_effect(seed: int) -> bool:

@@ -6,8 +6,8 @@ import os
 import re
 import shlex
 from collections.abc import Iterable
-from shutil import get_terminal_size
 from textwrap import wrap
+lazy from shutil import get_terminal_size
 
 from roamcheck.nodes.masking import masked, secret_values, split_at_names
 

@@ -13,7 +13,6 @@ import ast
 import builtins
 import gc
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from difflib import get_close_matches
 from functools import cached_property, lru_cache
 from inspect import (
     CO_GENERATOR,
@@ -23,6 +22,7 @@ from inspect import (
 )
 from types import CellType, CodeType, FunctionType, GeneratorType, MemberDescriptorType, ModuleType
 from typing import Any, NamedTuple
+lazy from difflib import get_close_matches
 
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.connection_parameter import Passing, connection_passing

@@ -7,8 +7,8 @@ a `LintProblem` (see `lint.py`), which is a warning if it has a code, and otherw
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from difflib import get_close_matches
 from inspect import isabstract
+lazy from difflib import get_close_matches
 
 from roamcheck.nodes.class_node import Node, names_attributes
 from roamcheck.nodes.handlers import HANDLERS, fits_method, has_method, has_user_method

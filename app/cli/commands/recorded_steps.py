@@ -10,7 +10,6 @@ from typing import Any
 from roamcheck.app.cli.terminal import report
 from roamcheck.checker.core.system import System
 from roamcheck.checker.counterexamples.presenter.export import step_record
-from roamcheck.checker.counterexamples.traces.stored import listing
 from roamcheck.checker.counterexamples.traces.stored.recording import (
     ModelNotNamed,
     RecordedStep,
@@ -19,6 +18,7 @@ from roamcheck.checker.counterexamples.traces.stored.recording import (
 from roamcheck.checker.counterexamples.traces.trace import Presenter
 from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError
+lazy from roamcheck.checker.counterexamples.traces.stored import listing
 
 
 @contextmanager

@@ -17,7 +17,7 @@ from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.verdict import Progress
 
-from .deadline import OutOfTime
+lazy from .deadline import OutOfTime
 lazy from .diagnostician import Diagnostician
 
 LOG = logging.getLogger("roamcheck")

@@ -20,6 +20,7 @@ from roamcheck.checker.stored.network_settings import (
     possible_worlds,
     with_former_runtime,
 )
+from roamcheck.checker.support.options import without_unset
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.compiler.predicates.properties import declared_properties, default_properties
@@ -29,7 +30,7 @@ from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
 lazy from roamcheck.checker.support.storage.branch_limits import read_settings
 
-from .loading import load_network, without_unset
+from .loading import load_network
 from .system import UNNAMED, NetworkSystem
 
 

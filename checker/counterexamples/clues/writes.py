@@ -21,10 +21,10 @@ from roamcheck.nodes.support.inspection import contents_of, is_a
 
 from .fates import senders
 from .investigation import Investigation
-from .reads import Read
 from .recording import Statement
 from .source import conditions, header
 from .values import ABSENT, Path, brief, comparable, differ, is_container, narrowed, value_at
+lazy from .reads import Read
 
 MAX_READS = 40
 MAX_RERUNS = 30  # the most steps that are rerun in search of one kind of statement

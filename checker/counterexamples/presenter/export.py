@@ -15,7 +15,6 @@ from typing import Any
 
 from roamcheck.checker.counterexamples.traces import fates
 from roamcheck.checker.counterexamples.traces.conclusion import conclusion, displayed_violation
-from roamcheck.checker.counterexamples.traces.connection_events import End
 from roamcheck.checker.counterexamples.traces.elapsed import is_tick
 from roamcheck.checker.counterexamples.traces.fates import (
     CUT_OFF,
@@ -27,7 +26,6 @@ from roamcheck.checker.counterexamples.traces.fates import (
 )
 from roamcheck.checker.counterexamples.traces.trace import Presenter, Trace, TraceStep
 from roamcheck.checker.counterexamples.traces.tracking import send_records
-from roamcheck.checker.counterexamples.wording.paths import prefixes
 from roamcheck.checker.counterexamples.wording.published import message_data, message_kind
 from roamcheck.checker.support.storage.jsonlines import encode_line
 from roamcheck.checker.support.text import escape_controls, without_lists
@@ -38,9 +36,11 @@ from roamcheck.nodes.interface import ClockedState, NodeState, unmarked
 from roamcheck.nodes.masking import masked, masked_data
 from roamcheck.nodes.snapshot import Packet, Snapshot
 from roamcheck.nodes.values.identity import attributes
+lazy from roamcheck.checker.counterexamples.traces.connection_events import End
+lazy from roamcheck.checker.counterexamples.wording.paths import prefixes
 
 from .losses import unsent_lines
-from .tcp_text import connection_suffix, step_end
+lazy from .tcp_text import connection_suffix, step_end
 
 ACTOR_ARGUMENTS = (
     "subscriber",

@@ -8,13 +8,13 @@ from dataclasses import replace
 from functools import partial
 
 from roamcheck.checker.counterexamples.wording.display import display_violation
-from roamcheck.checker.counterexamples.wording.paths import excerpt
 from roamcheck.checker.counterexamples.wording.readable import fold
 from roamcheck.checker.support.text import escape_controls
 from roamcheck.checker.verdicts.failures import INDENT, NO_EXCEPTION, chain_lines, user_frames
 from roamcheck.model.interface import Property, PropertyKind
 from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.violation import Violation
+lazy from roamcheck.checker.counterexamples.wording.paths import excerpt
 
 from .elapsed import format_seconds
 from .histories import history_slots

@@ -9,13 +9,13 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from roamcheck.checker.counterexamples.wording.paths import MAX_VALUE
 from roamcheck.checker.counterexamples.wording.readable import fold, readable
-from roamcheck.checker.counterexamples.wording.shortening import Rank, abridged, cut_middle
 from roamcheck.checker.support.text import plural
 from roamcheck.model.support.text import stable_str
 from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.violation import Violation
+lazy from roamcheck.checker.counterexamples.wording.paths import MAX_VALUE
+lazy from roamcheck.checker.counterexamples.wording.shortening import Rank, abridged, cut_middle
 
 from .printing import rows
 lazy from .reasons import Because

@@ -19,12 +19,12 @@ from roamcheck.checker.counterexamples.wording.readable import (
     has_own_repr,
     readable_repr,
 )
-from roamcheck.checker.counterexamples.wording.shortening import abridged
 from roamcheck.checker.support.output import HandlerOutput
 from roamcheck.model.interface import Model, Predicate, Property, PropertyKind, State
 from roamcheck.nodes.analysis.origins import is_user_code, location
 from roamcheck.nodes.values.identity import attributes
 from roamcheck.nodes.violation import Violation
+lazy from roamcheck.checker.counterexamples.wording.shortening import abridged
 lazy from roamcheck.nodes.analysis.reasons import Named, Reason
 
 from .spaces import ReferenceSpace

@@ -10,11 +10,11 @@ from collections.abc import Iterable
 
 from roamcheck.checker.counterexamples.wording.closing import MAX_CAUSE_ROWS
 from roamcheck.checker.counterexamples.wording.paths import MAX_VALUE
-from roamcheck.checker.counterexamples.wording.shortening import abridged, cut_middle
 from roamcheck.checker.support.facts import Fact, as_coverage, as_fact
 from roamcheck.checker.support.text import wrap_words
 from roamcheck.model.interface import PropertyKind, StepKind
 from roamcheck.nodes.violation import Violation
+lazy from roamcheck.checker.counterexamples.wording.shortening import abridged, cut_middle
 
 from .conclusion import displayed_violation, earlier_node_texts, false_parts, violation_line
 from .offending import MAX_VALUES, item_rank

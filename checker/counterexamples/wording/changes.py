@@ -11,7 +11,6 @@ from dataclasses import field, fields, is_dataclass, replace
 from functools import cache
 from typing import Any, NamedTuple
 
-from roamcheck.checker.hooks import CheckerHooks
 from roamcheck.model.compiler.budget import NetworkBudget
 from roamcheck.model.compiler.layout import slot_runtime
 from roamcheck.model.interface import Value
@@ -22,12 +21,13 @@ from roamcheck.nodes.runtime import Runtime
 from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.support.records import record
 from roamcheck.nodes.values.identity import identity, index_of, is_same, node_identity
+lazy from roamcheck.checker.hooks import CheckerHooks
 
-from .paths import PathText, diff_paths
 from .published import message_kind, message_text
 from .readable import readable
 lazy from .edits import format_change
 lazy from .object_diff import diff_objects
+lazy from .paths import PathText, diff_paths
 
 MAX_LINES = 3  # the most source lines that are shown for one change
 

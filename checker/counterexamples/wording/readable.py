@@ -42,8 +42,8 @@ from roamcheck.nodes.support.inspection import (
 from roamcheck.nodes.support.tracers import Tracing, is_leaving
 from roamcheck.nodes.values.identity import SCALARS
 
-from .paths import prefixes
 from .published import message_kind, message_text
+lazy from .paths import prefixes
 
 MAX_REPR_SECONDS = 0.5  # of CPU time, so that a busy machine prints the same text
 MAX_TEXT = 4_000  # the most characters kept of one value's repr

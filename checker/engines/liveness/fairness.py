@@ -13,7 +13,7 @@ from collections.abc import Hashable
 
 from roamcheck.model.interface import Model, Slot, StepContext
 
-from .region import Edge
+lazy from .region import Edge
 
 NO_CLASS = -1
 

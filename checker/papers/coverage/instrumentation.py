@@ -20,7 +20,7 @@ from types import CodeType, ModuleType
 from roamcheck.spec.protocols import ALGORITHMS, MODULES, Protocol
 from roamcheck.spec.readings import PRINTED
 
-from .substitution import Function, Substitution, function_name
+lazy from .substitution import Function, Substitution, function_name
 
 # (module name, source text) -> the source or syntax tree to run instead
 Transform = Callable[[str, str], str | ast.Module]

@@ -9,9 +9,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from roamcheck.checker.counterexamples.traces.story import MoveSentence
 from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
 from roamcheck.spec.state import Publisher, Subscriber
+lazy from roamcheck.checker.counterexamples.traces.story import MoveSentence
 
 from .scenario import MOVES
 

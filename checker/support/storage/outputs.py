@@ -21,7 +21,7 @@ lazy from roamcheck.model.support.format_versions import newer_version_problem
 
 from .files import FileError
 from .jsonlines import is_comment, parse_object
-from .writing import is_read_only, write_errors, write_file
+lazy from .writing import is_read_only, write_errors, write_file
 
 LOG = logging.getLogger("roamcheck")
 MAX_LINE = 64 << 20  # characters; the record of a report is one line

@@ -8,7 +8,7 @@ from __future__ import annotations
 import unicodedata
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from difflib import get_close_matches
+lazy from difflib import get_close_matches
 
 from roamcheck.nodes.support.quoting import show
 from roamcheck.spec.filters import NAME, NAME_RULE

@@ -14,7 +14,7 @@ lazy from roamcheck.checker.counterexamples.traces.stored.folder import read_hea
 lazy from roamcheck.checker.support.storage.files import FileError, read_text
 lazy from roamcheck.checker.support.windows import run_instead
 
-LAUNCHER = "roamcheck.app.cli.launcher"
+LAUNCHER = f"{__package__}.launcher"
 
 
 def restart_for_trace(path: str) -> None:

@@ -12,6 +12,7 @@ from importlib import import_module
 
 lazy from pyspark.daemon import manager
 
+from roamcheck.nodes import module_roles as roles
 lazy from roamcheck.native import is_built
 
 lazy from .failures import package_versions
@@ -21,10 +22,7 @@ PRELOADED_MODULES = (
     "pyspark.worker",
     "pyspark.sql.conversion",
     "pyspark.sql.pandas.serializers",
-    "roamcheck.checker.shipping",
-    "roamcheck.checker.sweeps.plans.networks",
-    "roamcheck.checker.sweeps.runners.pipeline",
-    "roamcheck.checker.distributed_search.tasks",
+    *roles.PRELOADED_ON_SPARK,
 )
 
 
@@ -51,7 +49,7 @@ def main() -> None:
     with suppress(Exception):
         import_module("roamcheck.checker.sweeps.plans.scenarios.worker").worker_caches()
     with suppress(Exception):
-        import_module("roamcheck.checker.cluster.daemon").warm_up_worker()  # not __main__'s copy
+        import_module(roles.SPARK_DAEMON).warm_up_worker()  # not __main__'s copy
     manager()
 
 

@@ -12,6 +12,7 @@ from importlib import metadata
 
 from roamcheck import __version__, native
 from roamcheck.checker.support.storage import sources
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.errors import EngineSetupError, RoamcheckError
 from roamcheck.nodes.masking import masked
 
@@ -121,7 +122,7 @@ def package_versions() -> Mapping[str, str]:
     return {
         "python": "{}.{}".format(*sys.version_info),
         "roamcheck": __version__,
-        "roamcheck sources": sources.digest(*sources.VERDICT_PACKAGES),
+        "roamcheck sources": sources.digest(*roles.VERDICT_PACKAGES),
         # Compared too: without it, an executor is many times slower and nobody sees its warning.
         "roamcheck's C extension": "built" if native.is_built() else "missing",
         **{name: metadata.version(name) for name in PACKAGES},

@@ -26,6 +26,7 @@ from roamcheck.checker.support.interrupts import defer_interrupts
 from roamcheck.checker.support.storage.scratch import scratch
 from roamcheck.checker.support.time_limit import never_forced
 from roamcheck.checker.support.windows import refuse_on_windows
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.errors import EngineSetupError, UsageError
 from roamcheck.nodes.masking import hide
 
@@ -45,7 +46,6 @@ BASE_PROPERTIES = {
     # If enabled, SQL queries and RDDs would use separate Python workers.
     "spark.sql.execution.pyspark.udf.simplifiedTraceback.enabled": "false",
 }
-DAEMON_MODULE = "roamcheck.checker.cluster.daemon"
 # Python workers in local mode get this variable, and so know that they see the driver's files.
 DRIVER_VARIABLE = "ROAMCHECK_DRIVER_ID"
 DRIVER_ID = uuid4().hex
@@ -213,7 +213,7 @@ def classic_session(
             environment = {**environment, "SPARK_LOCAL_IP": "127.0.0.1"}
         # If Spark ships roamcheck, it arrives too late for the daemon to import it.
         if site and not given.get("spark.submit.pyFiles"):
-            defaults["spark.python.daemon.module"] = DAEMON_MODULE
+            defaults["spark.python.daemon.module"] = roles.SPARK_DAEMON
         settings = {key: value for key, value in defaults.items() if key not in given}
         settings |= {**overrides, "spark.master": master}
         gateway = None

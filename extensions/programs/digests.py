@@ -19,6 +19,7 @@ from collections.abc import Iterator
 from types import FunctionType
 from typing import override
 
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.analysis.origins import Origin, is_user_code, module_name, module_origin
 from roamcheck.nodes.objects.adapters import FRAMES
 from roamcheck.nodes.objects.forms import LINK, MAPPING, REFERENCE, TUPLE, Record, Term, digest
@@ -165,4 +166,4 @@ def is_of_library(kind: object) -> bool:
 
 def is_runtime(item: object) -> bool:
     definition = item if type(item) is FunctionType or issubclass(type(item), type) else type(item)
-    return module_name(definition).startswith("roamcheck.programs.")
+    return module_name(definition).startswith(roles.PROGRAMS)

@@ -13,6 +13,7 @@ from types import CellType
 from typing import Any, override
 
 from roamcheck.model.runtime.containers import CONTAINERS
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.objects.references import References
@@ -35,7 +36,7 @@ class DataSavepoint(SparingSavepoint):
         saved.
         """
         kind = type(value)
-        is_runtime = str(kind.__module__).startswith("roamcheck.programs.")
+        is_runtime = str(kind.__module__).startswith(roles.PROGRAMS)
         return (is_runtime and not issubclass(kind, Inode | Random)) or super().skips(value)
 
 

@@ -17,24 +17,11 @@ from types import CodeType, ModuleType
 from typing import Any
 lazy from base64 import urlsafe_b64encode
 
+from roamcheck.nodes import module_roles as roles
+
 MAX_PLACES = 3  # in one warning
 LARGE_LIBRARY = 250_000  # bytes of source: twice sortedcontainers, and 4% of networkx
 STANDARD_LIBRARY = os.path.dirname(os.__file__) + os.sep
-OWN_PACKAGES = tuple(
-    f"roamcheck.{name}."
-    for name in (
-        "app",
-        "checker",
-        "model",
-        "native",
-        "nodes",
-        "programs",
-        "server",
-        "simulator",
-        "spec",
-    )
-)
-OWN_PROGRAMS = "roamcheck.server."  # when run as a `Program`, our broker counts as checked code
 # Packages that read clocks and files and keep caches, but return nothing that a protocol acts on.
 DIAGNOSTIC_PACKAGES = frozenset(
     {"logging", "warnings", "_py_warnings", "traceback", "linecache", "pdb", "bdb"}
@@ -137,10 +124,10 @@ def origin_of(namespace: Mapping[str, Any]) -> Origin:
 
 def classify(name: str, file: object) -> Origin:
     package = top_level(name)
-    if name == "roamcheck" or f"{name}.".startswith(OWN_PACKAGES):
+    if name == "roamcheck" or f"{name}.".startswith(roles.OWN_PACKAGES):
         return Origin.CHECKER
     # The base classes in `pubsub` call the user's hooks, so analyses must read them as user code.
-    if f"{name}.".startswith("roamcheck.pubsub."):
+    if f"{name}.".startswith(roles.PUBSUB):
         return Origin.USER
     # Test the path before the package's name, since a user's file may be named like a library.
     if (
@@ -260,7 +247,7 @@ def library_root(path: str) -> str | None:
         relative = path.removeprefix(root)
         if relative != path and relative.replace(os.sep, "/") in recorded_hashes(folder):
             return root
-    before, own, _ = path.rpartition(os.path.join("roamcheck", "server", ""))  # `OWN_PROGRAMS`
+    before, own, _ = path.rpartition(roles.OWN_PROGRAMS.replace(".", os.sep))
     return before if own and __file__.startswith(before) else None
 
 

@@ -20,6 +20,8 @@ from itertools import islice, pairwise
 from types import CodeType, FrameType, ModuleType
 from typing import Any, NamedTuple
 
+from roamcheck.nodes import module_roles as roles
+
 from .origins import Origin, origin_of, top_level
 from .plain_values import SCALARS, Evaluator, NotPlain, plain, shallow
 from .syntax_trees import Def, parse
@@ -111,7 +113,7 @@ def returns_verdict(frame: FrameType) -> bool:
     The function given to `acyclic` does not count: it returns node names.
     """
     caller = frame.f_back and frame.f_back.f_globals.get("__name__")
-    return is_outermost(frame) and caller != "roamcheck.model.acyclic"
+    return is_outermost(frame) and caller != roles.ACYCLIC
 
 
 def may_catch(frame: FrameType) -> bool:

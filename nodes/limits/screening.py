@@ -12,6 +12,7 @@ from opcode import opmap
 from types import FunctionType
 from typing import Any
 
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.class_node import Blueprint
 from roamcheck.nodes.guards.reachability import Scan, defaults
@@ -41,7 +42,7 @@ def is_users(namespace: Mapping[str, Any]) -> bool:
 
     That excludes the base classes in `pubsub`, although the purity guards treat them as user code.
     """
-    is_bundled = str(namespace.get("__name__")).startswith("roamcheck.pubsub.")
+    is_bundled = str(namespace.get("__name__")).startswith(roles.PUBSUB)
     return origin_of(namespace) is Origin.USER and not is_bundled
 
 

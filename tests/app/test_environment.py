@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 from roamcheck import Inject, ModelError, Network, Node, check
-from roamcheck.checker.support.storage import sources
+from roamcheck.nodes import module_roles as roles
 from support.commands import roamcheck
 
 MODEL = """import json, os
@@ -57,7 +57,7 @@ def test_a_search_is_not_resumed_after_a_data_file_has_changed(tmp_path, is_read
 
 
 def test_the_hash_of_our_sources_covers_pubsub():
-    assert "roamcheck.pubsub" in sources.VERDICT_PACKAGES
+    assert "roamcheck.pubsub" in roles.VERDICT_PACKAGES
 
 
 def running(action, **keywords):

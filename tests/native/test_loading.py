@@ -10,6 +10,7 @@ import pytest
 
 from roamcheck import native
 from roamcheck.checker.support.storage import sources
+from roamcheck.nodes import module_roles as roles
 
 REPORT = """
 import sys
@@ -96,7 +97,7 @@ def test_the_version_of_checkpoints_and_executors_covers_the_sources(copy, sourc
     (copy / source).parent.mkdir(exist_ok=True)
     (copy / source).write_text("changed")
     assert sorted(sources.source_files(copy, "native")) != before
-    assert native.__name__ in sources.VERDICT_PACKAGES
+    assert native.__name__ in roles.VERDICT_PACKAGES
 
 
 @pytest.mark.parametrize("is_zipped", [False, True], ids=["folder", "zip file"])

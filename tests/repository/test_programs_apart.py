@@ -10,12 +10,10 @@ from support.sources import source_files
 
 PACKAGES = ("app", "checker", "model", "native", "nodes", "pubsub", "server", "simulator", "spec")
 RULES = {  # a pattern, and the only files that may contain it
-    "module": (r"roamcheck[./]programs", {"app/_parent/__init__.py"}),  # exports `Program`
-    # These list the folders of examples, and all of roamcheck's packages.
-    "folder": (
-        r'"programs["/.]',
-        {"app/cli/examples.py", "nodes/analysis/origins.py", "nodes/support/observer.py"},
-    ),
+    # One exports `Program`, and the other is the table of all our modules.
+    "module": (r"roamcheck[./]programs", {"app/_parent/__init__.py", "nodes/module_roles.py"}),
+    "role": (r"roles\.(PROGRAM|JOB_|CLOCK_)", set()),
+    "folder": (r'"programs["/.]', {"app/cli/examples.py"}),
     "identity": (r"(is|is not|==|!=) PLAIN_RUNTIME", {"nodes/runtime.py"}),
     "name": (r'[=!]= "Program"', set()),
     # It is true of programs alone. These two features do need plain handlers; the core does not.

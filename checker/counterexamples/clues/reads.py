@@ -14,6 +14,7 @@ from typing import Any
 
 from roamcheck.checker.counterexamples.traces.reasons import false_predicates
 from roamcheck.model.interface import PropertyKind, State
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.class_node import Node
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.nodes.support.tracers import Tracing
@@ -84,7 +85,7 @@ class ReadWatch:
         """If `value` is a node or a `net` of nodes, add the objects within to `paths`."""
         if id(value) in self.paths:
             return
-        if type(value).__module__.startswith("roamcheck.model.") and hasattr(value, "nodes"):
+        if type(value).__module__.startswith(roles.MODEL) and hasattr(value, "nodes"):
             named = [*value.nodes.items()]
         elif is_a(value, Node):
             named = [(vars(value)["name"], value)]

@@ -20,6 +20,7 @@ from enum import Enum
 from types import CodeType, FrameType, ModuleType
 from typing import Any
 
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
 from roamcheck.nodes.support.inspection import contents_of, is_a, tuple_fields
 from roamcheck.nodes.support.tracers import Tracing
@@ -99,7 +100,7 @@ class LineWatch:
     def caller_of(self, frame: FrameType) -> SourceLine | None:
         caller = frame.f_back
         # Stop at the handler's caller: the code that started the check may be the user's too.
-        while caller and caller.f_globals.get("__name__") != "roamcheck.nodes.class_node":
+        while caller and caller.f_globals.get("__name__") != roles.HANDLER_CALLER:
             if self.is_watched(caller):
                 return line_of(caller)
             caller = caller.f_back

@@ -19,6 +19,7 @@ from io import TextIOWrapper
 from itertools import islice
 from types import FrameType
 
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.analysis.bytecode import is_for_display
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
 from roamcheck.nodes.recording import untraced
@@ -82,7 +83,7 @@ def passes_text_on(frame: FrameType) -> bool:
     """Return whether a frame may be formatting a whole message or state as text for its caller."""
     if is_for_display(frame.f_code):
         return True
-    is_spec = frame.f_globals.get("__name__", "").startswith("roamcheck.spec.")
+    is_spec = frame.f_globals.get("__name__", "").startswith(roles.SPEC)
     return is_spec or origin_of(frame.f_globals) is Origin.STANDARD
 
 

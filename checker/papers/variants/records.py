@@ -10,6 +10,7 @@ from dataclasses import MISSING, fields, is_dataclass
 from inspect import ismemberdescriptor
 from typing import Any, get_args, get_origin, get_type_hints
 
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.errors import UsageError
 from roamcheck.spec.filters import NAME
 from roamcheck.spec.messages import KINDS, EventId
@@ -103,7 +104,7 @@ def mentions_event(cls: type) -> bool:
 
 
 def own_bases(cls: type) -> list[type]:
-    return [base for base in cls.__mro__[:-1] if not base.__module__.startswith("roamcheck.spec.")]
+    return [base for base in cls.__mro__[:-1] if not base.__module__.startswith(roles.SPEC)]
 
 
 def parts(hint: Any, where: str, seen: set[type]) -> Iterator[tuple[str, Any]]:

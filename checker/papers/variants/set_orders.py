@@ -12,6 +12,7 @@ from functools import partial
 from types import FrameType
 from typing import Any
 
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.analysis.usage import Usage
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.guards.functions import FunctionGuards
@@ -52,7 +53,7 @@ class SortedOrders(Schedule):
 
 
 def is_bundled(frame: FrameType) -> bool:
-    return str(frame.f_globals.get("__name__")).startswith("roamcheck.spec.")
+    return str(frame.f_globals.get("__name__")).startswith(roles.SPEC)
 
 
 def is_from_user(source: Any, frame: FrameType) -> bool:

@@ -10,11 +10,7 @@ from importlib.resources.abc import Traversable
 
 from roamcheck import __version__
 from roamcheck.native.sources import is_source as is_native_source
-from roamcheck.nodes.analysis.origins import OWN_PACKAGES
-
-WITHOUT_VERDICTS = ("roamcheck.app.", "roamcheck.server.")
-PACKAGES = (*OWN_PACKAGES, "roamcheck.pubsub.")  # analyses count `pubsub` as the user's code
-VERDICT_PACKAGES = tuple(name.rstrip(".") for name in PACKAGES if name not in WITHOUT_VERDICTS)
+from roamcheck.nodes.module_roles import VERDICT_PACKAGES
 
 
 @cache

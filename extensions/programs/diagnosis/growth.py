@@ -48,6 +48,7 @@ from roamcheck.checker.verdicts.diagnosis import GrowingCycle
 from roamcheck.model.classes.table import LocalState, LocalStateTable
 from roamcheck.model.interface import Model
 from roamcheck.model.network import ALL
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.analysis.origins import is_standard
 from roamcheck.nodes.errors import HandlerError
 from roamcheck.nodes.objects.freezing import freeze
@@ -68,14 +69,7 @@ from .subjects import Subjects, is_compared
 MAX_OBJECTS = 50_000
 # Matches a prefix such as "<model 0>." in a global's label, which means nothing to the user.
 MODEL_MODULE = re.compile(r"^<[^>]*>\.")
-INNER_PACKAGES = (
-    "asyncio",
-    "_asyncio",
-    "builtins",
-    "selectors",
-    "roamcheck.nodes",
-    "roamcheck.programs",
-)
+INNER_PACKAGES = ("asyncio", "_asyncio", "builtins", "selectors", roles.NODES, roles.PROGRAMS)
 # The rounds after which a run is sampled. The gaps vary, so that a counter that wraps around is
 # seen to fall. The first three and the last three are evenly spaced, as `per_iteration` needs.
 SAMPLED_ROUNDS = (10, 21, 32, 45, 64, 96, 128)

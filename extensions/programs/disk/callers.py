@@ -15,7 +15,8 @@ from enum import Enum, auto
 from types import FrameType
 from typing import Any
 
-from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, origin_of, top_level
+from roamcheck.nodes import module_roles as roles
+from roamcheck.nodes.analysis.origins import Origin, origin_of, top_level
 from roamcheck.nodes.guards.barrier import IMPORTERS
 from roamcheck.programs.runtime.environment import INSTALLATION_MODULES
 from roamcheck.programs.runtime.refusals import RUNNING
@@ -24,12 +25,7 @@ LOGGERS = ("logging", "loguru", "structlog")
 # These modules pass a file's descriptor to C code if the file has one, and otherwise call the
 # file's methods.
 DESCRIPTOR_PROBES = ("numpy.lib._format_impl", "numpy.lib.format", "PIL.ImageFile")
-FILE_LAYERS = ("_pyio", "roamcheck.programs.disk.files", "tempfile")
-STEP_MODULE = "roamcheck.programs.program"
-# This module is on the stack only if the C extension is not in use.
-INTERCEPTOR = "roamcheck.nodes.guards.interception"
-# This module calls the host's signal handler, which like an import is no part of the program.
-HOST_ALARM = "roamcheck.checker.support.host_alarm"
+FILE_LAYERS = ("_pyio", roles.PROGRAM_FILES, "tempfile")
 
 
 class Role(Enum):
@@ -61,20 +57,20 @@ def module_role(namespace: dict[str, Any]) -> Role:
     """
     name = str(namespace.get("__name__"))
     origin = origin_of(namespace)
-    if origin is Origin.USER or name.startswith(OWN_PROGRAMS):
+    if origin is Origin.USER or name.startswith(roles.OWN_PROGRAMS):
         return Role.PROGRAM
-    if name == STEP_MODULE:
+    if name == roles.PROGRAM_STEP:
         return Role.STEP
-    if name == INTERCEPTOR:  # it only passes a call on
+    if name == roles.INTERCEPTOR:  # it only passes a call on
         return Role.HELPER
-    if name.startswith(IMPORTERS) or name == HOST_ALARM:
+    if name.startswith(IMPORTERS) or name == roles.HOST_ALARM:
         return Role.IMPORTER
     if top_level(name) in LOGGERS:
         return Role.LOGGER
     if origin is Origin.DIAGNOSTIC or name.startswith((*INSTALLATION_MODULES, "inspect")):
         return Role.MACHINERY
     if origin is Origin.CHECKER:  # our loop may call `open` itself, as a callback or job
-        return Role.PROGRAM if name.startswith("roamcheck.programs.") else Role.MACHINERY
+        return Role.PROGRAM if name.startswith(roles.PROGRAMS) else Role.MACHINERY
     return Role.HELPER if origin is Origin.STANDARD else Role.PROGRAM
 
 

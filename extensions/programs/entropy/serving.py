@@ -30,7 +30,8 @@ from types import BuiltinFunctionType, FrameType
 from typing import Any, override
 from weakref import WeakSet, ref
 
-from roamcheck.nodes.analysis.origins import OWN_PROGRAMS, Origin, origin_of
+from roamcheck.nodes import module_roles as roles
+from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.entropy.draws import RUNNING, SOURCES, Draws, current_draws, outside_caller
 from roamcheck.nodes.entropy.generators import NATIVE, NATIVE_METHODS, generator_changes
 from roamcheck.nodes.entropy.identifiers import random_bytes, uuid_changes
@@ -51,7 +52,7 @@ from roamcheck.programs.runtime.fidelity import is_faithful
 from roamcheck.programs.runtime.object_ids import ID_STUB, own_id
 from roamcheck.programs.runtime.time.functions import CLOCKS, CONVERSIONS, DATE_METHODS, TIME_STUBS
 from roamcheck.programs.runtime.time.readings import ABSOLUTE, current_observer
-from roamcheck.programs.runtime.time.uses import CHECKER, module_of
+from roamcheck.programs.runtime.time.uses import module_of
 
 BYTES = ("os.urandom", "os.getrandom", "ssl.RAND_bytes")
 TIMES = tuple(f"time.{name}{unit}" for name in CLOCKS for unit in ("", "_ns"))
@@ -81,7 +82,7 @@ class ProgramDraws(Draws):
     @override
     def serves(self, frame: FrameType, name: str) -> bool:
         # Our event loop counts as the program, since it may call `uuid4` as an executor's job.
-        is_program = module_of(frame).startswith(("roamcheck.programs.", OWN_PROGRAMS))
+        is_program = module_of(frame).startswith((roles.PROGRAMS, roles.OWN_PROGRAMS))
         origin = origin_of(frame.f_globals)
         return is_program or origin not in (Origin.CHECKER, Origin.DIAGNOSTIC)
 
@@ -116,7 +117,9 @@ def call_by_path(path: str, real: Any, /, *arguments: Any, **options: Any) -> An
     # must see the same virtual clock as its properties.
     draws = current_draws("" if path in TIMES else path)
     # The checker's own code gets the real time, since it may measure how long a step takes.
-    if draws is None or (path in TIMES and module_of(outside_caller()[0]).startswith(CHECKER)):
+    if draws is None or (
+        path in TIMES and module_of(outside_caller()[0]).startswith(roles.MACHINERY)
+    ):
         return real(*arguments, **options)
     program = draws.effects.node
     if path in type(program).stubs and path not in STUBS_IN_USE:

@@ -8,8 +8,8 @@ from functools import lru_cache
 from types import FrameType
 from typing import Any, NamedTuple, override
 
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.analysis.origins import (
-    OWN_PROGRAMS,
     Origin,
     module_origin,
     origin_of,
@@ -27,7 +27,7 @@ WRAPPERS = {
     "anext_awaitable",
 }
 ENTRANCES = {"Handle._run", "Loop.create_task", "Program._construct", "Program._step"}
-RUNTIME_MODULES = ("asyncio.", "contextlib", "roamcheck.programs.", "roamcheck.nodes.")
+RUNTIME_MODULES = ("asyncio.", "contextlib", roles.PROGRAMS, roles.NODES)
 
 
 class Line(NamedTuple):
@@ -53,11 +53,11 @@ def module_of(frame: FrameType) -> str:
 
 def is_program_code(frame: FrameType) -> bool:
     """Return whether this is code under test: the user's, a library's or a built-in program's."""
-    return origin_of(frame.f_globals).is_checked or module_of(frame).startswith(OWN_PROGRAMS)
+    return origin_of(frame.f_globals).is_checked or module_of(frame).startswith(roles.OWN_PROGRAMS)
 
 
 def is_program_module(name: str) -> bool:
-    return module_origin(name).is_checked or name.startswith(OWN_PROGRAMS)
+    return module_origin(name).is_checked or name.startswith(roles.OWN_PROGRAMS)
 
 
 def is_users(frame: FrameType) -> bool:
@@ -96,7 +96,7 @@ def running_frames(innermost: FrameType | None) -> list[FrameType]:
     """Return the frames of the program that is running now, outermost first."""
     frames = []
     # Stop at the handler's caller: the code that started the check may be the user's too.
-    while innermost is not None and module_of(innermost) != "roamcheck.nodes.class_node":
+    while innermost is not None and module_of(innermost) != roles.HANDLER_CALLER:
         frames.append(innermost)
         innermost = innermost.f_back
     return frames[::-1]

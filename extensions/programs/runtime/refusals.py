@@ -24,6 +24,7 @@ from pkgutil import resolve_name
 from types import CoroutineType, FrameType
 from typing import Any, NoReturn, Protocol
 
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.analysis.origins import top_level
 from roamcheck.nodes.class_node import Effects
 from roamcheck.nodes.guards.barrier import THIS_THREAD, find_caller, install_audit_hook
@@ -213,7 +214,7 @@ def is_programs_handler(handler: object) -> bool:
     The checker's handler of Ctrl-C may run within a step, and installs a handler for an alarm.
     """
     module = str(getattr(handler, "__module__", ""))
-    return callable(handler) and not module.startswith("roamcheck.checker.")
+    return callable(handler) and not module.startswith(roles.CHECKER)
 
 
 def refusing_stub(name: str, advice: str) -> Callable[..., Any]:

@@ -21,6 +21,7 @@ from itertools import count
 from types import CoroutineType, FrameType, FunctionType, MethodType, ModuleType
 from typing import Any
 
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.analysis.origins import Origin, module_origin, origin_of
 from roamcheck.nodes.objects.text import Verbatim
 from roamcheck.nodes.support.inspection import (
@@ -38,7 +39,7 @@ from roamcheck.programs.runtime.waits import peer_of
 
 MAX_VISITS = 5_000  # a value that refers to more objects than this is summarized
 RANDOM_WORDS = 625  # in the state of a `random.Random`, which would tell the reader nothing
-LOOP_MODULES = ("asyncio.", "_asyncio.", "roamcheck.programs.")
+LOOP_MODULES = ("asyncio.", "_asyncio.", roles.PROGRAMS)
 HAS_PEER = (asyncio.StreamReader, asyncio.StreamWriter, asyncio.BaseTransport, asyncio.BaseProtocol)
 
 

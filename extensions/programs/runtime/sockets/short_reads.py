@@ -17,6 +17,7 @@ from collections.abc import Callable
 from types import FrameType
 from typing import Any
 
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.programs.runtime.fidelity import LIBRARY_READS, SHORT_READS, is_faithful
@@ -59,7 +60,7 @@ def chosen_length(length: int, peer: Any, is_users: bool) -> int:
 def outside_caller() -> FrameType:
     """Return the innermost frame that is not a part of the simulated sockets or of the stubs."""
     frame = sys._getframe(1)
-    while frame.f_back and module_of(frame).startswith((__package__, "roamcheck.nodes.")):
+    while frame.f_back and module_of(frame).startswith((__package__, roles.NODES)):
         frame = frame.f_back
     return frame
 

@@ -14,6 +14,7 @@ from time import localtime  # stubs replace the attributes of the module
 from types import FrameType
 from typing import Any
 
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.class_node import CURRENT
 
 from .dates import is_date
@@ -26,7 +27,7 @@ CLOCKS = ("time", "monotonic", "perf_counter")
 # These functions read the clock unless they are given a time. Each value is the position of that
 # optional argument.
 CONVERSIONS = {"localtime": 0, "gmtime": 0, "ctime": 0, "asctime": 0, "strftime": 1}
-STUB_PACKAGES = ("roamcheck.nodes.", "roamcheck.programs.")
+STUB_PACKAGES = (roles.NODES, roles.PROGRAMS)
 
 
 def read(program: Any, unit: int = SECOND, is_wall: bool = True, as_date: bool = False) -> Any:

@@ -22,6 +22,7 @@ from types import CodeType, FrameType, SimpleNamespace
 from typing import Any, NoReturn, override
 
 from roamcheck.model.network import Net
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.class_node import reachable
 from roamcheck.nodes.errors import ModelError
@@ -36,12 +37,6 @@ from .stand_ins import CommonInstant, bare, revealed
 from .timeline import SECOND
 from .uses import Uses, module_of, place_of
 
-# The modules that only forward a call of a clock function.
-RELAYS = (
-    "roamcheck.programs.runtime.time.",
-    "roamcheck.programs.entropy.serving.",
-    "roamcheck.nodes.guards.stubs.",
-)
 NO_PROGRAM = "takes no program; let it take the one whose time it means"
 NO_COMMON_CLOCK = (
     "its programs share no clock; set latency to give them one, pass --deviations 1, or let it take"
@@ -286,7 +281,7 @@ def is_relay(frame: FrameType) -> bool:
     module = module_of(frame)
     if module.startswith(("asyncio.", "threading.", "queue.")):  # these time real waits
         return False
-    return module.startswith(RELAYS) or origin_of(frame.f_globals) is Origin.STANDARD
+    return module.startswith(roles.CLOCK_RELAYS) or origin_of(frame.f_globals) is Origin.STANDARD
 
 
 def subjects(frame: FrameType) -> list[object]:

@@ -32,11 +32,12 @@ from collections.abc import Callable
 from copy import deepcopy
 from typing import Any, NamedTuple, Protocol, override
 
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.class_node import CURRENT
 from roamcheck.programs.kinds import is_program_class
 
 from .timeline import EPOCH, LATEST, MICROSECOND, SECOND, UPTIME, Timeline
-from .uses import CHECKER, LIBRARY, Uses, caller, is_harmless, module_of
+from .uses import LIBRARY, Uses, caller, is_harmless, module_of
 
 # These modules do the same with a reading as with a float, or nothing that matters.
 INDIFFERENT = (*LIBRARY, "abc.", "copy.", "logging.", "importlib.", "_frozen_importlib")
@@ -219,13 +220,13 @@ class ClockReading(metaclass=StandIn):
 
     def shown(self) -> Any:
         """Return the plain number, and count it as revealed unless the caller is the checker."""
-        return self.number() if module_of(caller()).startswith(CHECKER) else self.revealed()
+        return self.number() if module_of(caller()).startswith(roles.MACHINERY) else self.revealed()
 
     @property  # type: ignore[misc]
     @override
     def __class__(self) -> type:
         # Code that asks for the class may treat a stand-in differently, so reveal the number.
-        if module_of(caller()).startswith((*CHECKER, "asyncio.")):
+        if module_of(caller()).startswith((*roles.MACHINERY, "asyncio.")):
             return type(self)
         return type(self.revealed())
 
@@ -238,7 +239,7 @@ class ClockReading(metaclass=StandIn):
         """
         frame = sys._getframe(1)
         is_own = frame.f_globals is GLOBALS or name == "__class__"
-        if is_own or module_of(frame).startswith((*CHECKER, "copy.")):
+        if is_own or module_of(frame).startswith((*roles.MACHINERY, "copy.")):
             return object.__getattribute__(self, name)
         getattr(self.number(), name)  # if this raises AttributeError, nothing is revealed
         return getattr(self.revealed(), name)
@@ -429,7 +430,9 @@ class Instant(ClockReading):
         if other is not self:
             self.order_against(other)
         difference = self.minus(other)
-        if module_of(caller()).startswith(CHECKER):  # timers with one deadline keep their order
+        if module_of(caller()).startswith(
+            roles.MACHINERY
+        ):  # timers with one deadline keep their order
             return comparison(difference, 0)
         if not difference:  # a tie goes to the later call
             self.order_calls(other)
@@ -700,7 +703,7 @@ class Followed(metaclass=StandIn):
     @property  # type: ignore[misc]
     @override
     def __class__(self) -> type:
-        return type(self) if module_of(caller()).startswith(CHECKER) else type(bare(self))
+        return type(self) if module_of(caller()).startswith(roles.MACHINERY) else type(bare(self))
 
     @override
     def __hash__(self) -> int:
@@ -931,7 +934,7 @@ class Stamp(Followed):
 
     @override
     def _compare(self, other: Any, comparison: Comparison) -> bool:
-        if module_of(caller()).startswith(CHECKER):
+        if module_of(caller()).startswith(roles.MACHINERY):
             return comparison(bare(self), bare(other))
         return decide(self._clock, *self._minus(other), 0, comparison)
 

@@ -25,6 +25,7 @@ from collections.abc import Iterable
 from functools import lru_cache
 from types import FrameType
 
+from roamcheck.nodes import module_roles as roles
 from roamcheck.nodes.analysis.origins import GENERAL_PACKAGES, Origin, location, origin_of
 from roamcheck.nodes.learned import WATCHED_DATES
 from roamcheck.nodes.warning_codes import Code, CodedWarning
@@ -32,10 +33,15 @@ from roamcheck.programs.runtime.precision import Precision
 
 from .dates import is_date
 
-CHECKER = tuple(f"roamcheck.{name}." for name in ("nodes", "programs", "model", "checker", "app"))
-LIBRARY = (*CHECKER, "asyncio.", "contextlib.")
+LIBRARY = (*roles.MACHINERY, "asyncio.", "contextlib.")
 # These modules only display a reading, or compare a deadline to decide whether it needs a timer.
-HARMLESS: tuple[str, ...] = (*CHECKER, "asyncio.tasks.", "asyncio.timeouts.", "anyio._", "logging.")
+HARMLESS: tuple[str, ...] = (
+    *roles.MACHINERY,
+    "asyncio.tasks.",
+    "asyncio.timeouts.",
+    "anyio._",
+    "logging.",
+)
 HARMLESS += ("sqlalchemy.pool.",)  # uses the time only to replace idle connections
 STANDARD_PACKAGES = sys.stdlib_module_names | GENERAL_PACKAGES
 NEVER_SET_BACK = "the wall clock of {} is never set back"
@@ -55,7 +61,7 @@ def caller() -> FrameType:
     class.
     """
     frame = sys._getframe(1)
-    helpers = ("abc.", "roamcheck.programs.runtime.time.")
+    helpers = ("abc.", roles.PROGRAM_TIME)
     while frame.f_back is not None and module_of(frame).startswith(helpers):
         frame = frame.f_back
     return frame
@@ -78,7 +84,7 @@ def place_of(frame: FrameType) -> str:
 def is_general(module: str) -> bool:
     """Return whether a result of `module_of` names the checker or a general library."""
     is_standard = module.partition(".")[0] in STANDARD_PACKAGES
-    return is_standard or module.startswith((*CHECKER, "anyio.", "sqlalchemy."))
+    return is_standard or module.startswith((*roles.MACHINERY, "anyio.", "sqlalchemy."))
 
 
 def is_harmless(frame: FrameType) -> bool:

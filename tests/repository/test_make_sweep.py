@@ -91,7 +91,7 @@ def changed(call, **options):
 def planned(sweep, folder):
     """Return the configurations of a sweep, without checking them."""
     (folder / sweep[-1]).unlink()  # the stand-in's totals, which a sweep refuses to replace
-    with patch("roamcheck.checker.sweeps.plans.sweep.run_phases") as run_phases:
+    with patch("roamcheck.app.cli.commands.sweeps.sweep.run_phases") as run_phases:
         result = roamcheck(*changed(sweep, master="none"), cwd=folder)
     assert (result.returncode, result.stderr) == (3, "")  # undecided, since no job has run
     assert '"failed": []' in (folder / sweep[-1]).read_text()

@@ -40,7 +40,7 @@ def test_the_source_imports_every_required_dependency() -> None:
     """A tool of our own tests, such as a plugin of pytest, must not reach users' environments."""
     files = source_files(*FOLDERS.keys() - {"examples"})
     source = "\n".join(path.read_text(encoding="utf-8") for _, path in files)
-    imported = set(re.findall(r"(?m)^ *(?:from|import) (\w+)", source))
+    imported = set(re.findall(r"(?m)^ *(?:lazy )?(?:from|import) (\w+)", source))
     required = {re.match(r"[\w-]+", each)[0] for each in PYPROJECT["project"]["dependencies"]}
     assert required - imported == set()
 

@@ -1,12 +1,14 @@
 """Observe what a call does, so that the contract tests can compare two calls."""
 
 import re
-from contextlib import chdir, nullcontext
+from contextlib import chdir
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from unittest.mock import patch
+
+import pytest
 
 from roamcheck.nodes.errors import Interruption
+from support.lazy_names import patch_everywhere
 
 FOLDER = Path(__file__).parents[1] / "contract" / "models"
 MODELS = {"scenario": FOLDER / "tiny.toml", "network": FOLDER / "tiny.py"}
@@ -41,10 +43,10 @@ def observe(call, until=None):
     with TemporaryDirectory() as folder, chdir(folder):
         try:
             # An interception cannot be seen in a forked process.
-            with (
-                patch(until, intercept) if until else nullcontext(),
-                patch("roamcheck.checker.support.forks.CAN_FORK", not until),
-            ):
+            with pytest.MonkeyPatch.context() as patch:
+                if until:
+                    patch_everywhere(patch, until, intercept)
+                patch.setattr("roamcheck.checker.support.forks.CAN_FORK", not until)
                 result = call()
         except Intercepted as arguments:
             return VOLATILE.sub("", str(arguments))

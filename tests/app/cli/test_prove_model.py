@@ -23,7 +23,7 @@ def own_folder(tmp_path, monkeypatch):
 def answer_with(monkeypatch):
     def install(verdict, **fields):
         monkeypatch.setattr(
-            "roamcheck.checker.proofs.acyclic.proving.prove_model",
+            "roamcheck.app.proving.prove_model",
             lambda target, peers, **_: answers.ModelProof("m", [verdict], peers=peers, **fields),
         )
 

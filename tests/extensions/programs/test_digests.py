@@ -58,9 +58,10 @@ def test_a_library_may_order_classes_by_their_addresses(retrying, tmp_path):
 def test_the_digests_of_earlier_releases_keep_that_order(retrying, tmp_path, monkeypatch):
     retrying.ERRORS.reverse()
     current = stored_trace(tmp_path).read_text()
-    monkeypatch.setattr(
-        network_format, "portable_digest", lambda state, **_: unsorted_portable_digest(state)
-    )
-    path = stored_trace(tmp_path)
+    with monkeypatch.context() as patch:
+        patch.setattr(
+            network_format, "portable_digest", lambda state, **_: unsorted_portable_digest(state)
+        )
+        path = stored_trace(tmp_path)
     assert path.read_text() != current
     assert replay(path, network()).violation

@@ -76,7 +76,9 @@ def test_moves_are_drawn_among_exactly_the_enabled_ones(heartbeats):
 
 def test_a_large_scenario_takes_one_draw_and_can_be_read_back(tmp_path):
     line = "--generate 1 --brokers 32 --subscribers 32 --moves 30"
-    with patch(f"{draw_candidate.__module__}.draw_candidate", wraps=draw_candidate) as draw:
+    with patch(
+        "roamcheck.app.cli.commands.papers.generation.draw_candidate", wraps=draw_candidate
+    ) as draw:
         _, (scenario,) = planned(tmp_path, line)
     assert draw.call_count == 1
     assert from_data(as_data(scenario), "drawn").moves == scenario.moves

@@ -11,6 +11,7 @@ from roamcheck.checker.scopes.networks.search import GraphScopeSearch
 from roamcheck.checker.support import interrupts, time_limit
 from roamcheck.checker.verdicts.diagnosis import Diagnosis, Factor, GrowingCycle
 from support.commands import press_ctrl_c
+from support.lazy_names import patch_everywhere
 
 
 class Counter(Node):
@@ -125,7 +126,7 @@ def swallowing(*_, keep):
 def test_a_diagnosis_that_hangs_is_dropped(monkeypatch, diagnose):
     monkeypatch.setattr(diagnostician, "OVERTIME", 0.01)
     monkeypatch.setattr(time_limit, "OVERTIME_TO_POLL", 0)
-    monkeypatch.setattr(explain, "diagnose", diagnose)
+    patch_everywhere(monkeypatch, f"{explain.__name__}.diagnose", diagnose)
     result = stopped(counting(always=[is_zero]), run_out_of_time)
     assert (result.exit_code, result.stats.diagnosis) == (1, None)
 

@@ -9,6 +9,7 @@ from roamcheck import ALL, IN_RANGE, Heal, LinkDown, LinkUp, Network, Node, Part
 from roamcheck.checker.core import check_network as check
 from roamcheck.checker.core.networks import livelock
 from roamcheck.model.classes import lowering
+from support.lazy_names import patch_everywhere
 
 PAIR = {"n00": ["n01"], "n01": ["n00"]}
 
@@ -97,7 +98,7 @@ def test_the_second_search_reuses_handler_calls_and_its_time_counts(monkeypatch)
     second = create_autospec(
         check.NetworkCheck.search_again, side_effect=check.NetworkCheck.search_again
     )
-    monkeypatch.setattr(lowering, "class_nodes", tables)
+    patch_everywhere(monkeypatch, f"{lowering.__name__}.class_nodes", tables)
     monkeypatch.setattr(check.NetworkCheck, "search_again", second)
     for module in ("check", "check_network"):
         clock = f"roamcheck.checker.core.{module}.monotonic"

@@ -1,6 +1,7 @@
 """A sweep that is stopped keeps its finished rows, and waits for no slow step."""
 
 import signal
+import subprocess
 import sys
 from itertools import count
 
@@ -65,7 +66,7 @@ def test_no_step_after_a_stop_is_awaited_for_ever(tmp_path, monkeypatch):
     monkeypatch.setattr(LocalStore, "tidy", endless("tidy"))
     monkeypatch.setattr(plan.HuntPlan, "wind_up", endless("confirm"))
     monkeypatch.setattr(plan.HuntPlan, "export", endless("export"))
-    monkeypatch.setattr("roamcheck.app.cli.commands.sweeps.hunt.print_hunt", endless("summary"))
+    monkeypatch.setattr("roamcheck.app.cli.commands.sweeps.sweep.print_hunt", endless("summary"))
     done = roamcheck(*HUNT.split(), "--out", tmp_path)
     assert (done.returncode, begun) == (130, ["tidy", "confirm", "export", "summary"])
     assert "without a summary" in done.stdout
@@ -83,15 +84,15 @@ def test_ctrl_c_ends_a_query_of_the_report():
         query()
 
 
-def test_hypothesis_is_imported_before_the_first_stage_forks(tmp_path, monkeypatch):
-    def first_stage(*_):
-        imported.append(guide in sys.modules)
-        raise OSError("enough")
-
-    guide = "roamcheck.checker.hunts.sampling.hypothesis_guide"
-    imported = []
-    monkeypatch.delitem(sys.modules, guide, raising=False)
-    monkeypatch.delattr(guide, raising=False)
-    monkeypatch.setattr(plan, "run_batches", first_stage)
-    roamcheck(*HUNT.split(), "--out", tmp_path)
-    assert imported == [True]
+def test_hypothesis_is_imported_before_the_first_stage_forks(tmp_path):
+    script = f"""
+import sys
+from roamcheck.app.cli import main
+from roamcheck.checker.sweeps.plans.hunts import plan
+plan.run_batches = lambda *_: sys.exit(42 if "hypothesis" in sys.modules else 43)
+sys.argv[1:] = {[*HUNT.split(), "--out", "out"]}
+main()
+"""
+    assert (
+        subprocess.run([sys.executable, "-c", script], cwd=tmp_path, check=False).returncode == 42
+    )

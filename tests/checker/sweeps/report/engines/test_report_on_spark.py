@@ -6,6 +6,7 @@ import pytest
 
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from support.commands import roamcheck
+from support.lazy_names import patch_everywhere
 from support.reports import report_json, small_hunt, sweep_counting
 from support.stored import copy_sample
 from support.sweeps import small_plan, sweep_into
@@ -42,7 +43,9 @@ def session(request, root):
 
 @pytest.fixture(autouse=True)
 def borrow_session(session, monkeypatch):
-    monkeypatch.setattr("roamcheck.checker.cluster.session.active_session", lambda: session)
+    patch_everywhere(
+        monkeypatch, "roamcheck.checker.cluster.session.active_session", lambda: session
+    )
 
 
 @pytest.mark.slow

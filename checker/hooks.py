@@ -70,12 +70,12 @@ class NetworkHooks(Hooks):
         """Return an `unused-setting` warning for each argument that the network does not honor."""
         return ()
 
-    def former_keywords(self) -> Iterable[dict[str, Any]]:
-        """Return each set of `Network` keywords that an earlier release's traces may need."""
+    def simpler_monitors(self) -> Iterable[dict[str, Any]]:
+        """Return the `Network` keywords for each simpler monitor that can replace the library's."""
         return ()
 
-    def former_defaults(self, release: tuple[int, int]) -> dict[str, Any]:
-        """Return the `Network` keywords that restore the library's defaults of `release`."""
+    def with_default_readings(self, readings: Mapping[str, str]) -> dict[str, Any]:
+        """Return the `Network` keywords that make `readings` the defaults of the papers' nodes."""
         return {}
 
     def expects_move(self, function: str) -> bool:

@@ -13,10 +13,11 @@ from roamcheck.checker.core.results.recorded import replay_recording, starts_in
 from roamcheck.checker.core.system import System
 from roamcheck.checker.core.unstated import ASSUMPTIONS
 from roamcheck.checker.counterexamples.traces.stored.recording import Recording
-from roamcheck.checker.hooks import NetworkHooks
 from roamcheck.checker.stored import network_reader
 from roamcheck.checker.stored.network_settings import (
+    former_defaults,
     former_pairing,
+    possible_monitors,
     possible_worlds,
     with_former_runtime,
 )
@@ -25,7 +26,6 @@ from roamcheck.checker.support.storage.files import FileError
 from roamcheck.model.compiler.faults.ticks import Scale
 from roamcheck.model.compiler.predicates.properties import declared_properties, default_properties
 from roamcheck.model.network import ALL, PROGRAM_SETTINGS, Network
-from roamcheck.model.support.format_versions import parse_release
 from roamcheck.nodes.errors import ReplayMismatch, UsageError
 from roamcheck.nodes.learned import NOTHING_LEARNED, Learned
 lazy from roamcheck.checker.support.storage.branch_limits import read_settings
@@ -52,9 +52,7 @@ def load_network_recording(
         system = system.select([*usual, name])
     # The state layout depends on two things that a trace may omit: whether nodes open links, and
     # the `world` setting. So try each combination.
-    variants = [system]
-    for former in NetworkHooks.of(system.network).former_keywords():
-        variants.append(system.assuming(**former))
+    variants = [system, *(system.assuming(**each) for each in possible_monitors(system.network))]
     if not isinstance(target, System):
         worlds = possible_worlds(recording.inputs)
         variants += [system.assuming(world=world) for world in worlds if world != system.world]
@@ -113,8 +111,7 @@ def with_former_defaults(
 
     A trace does not store the defaults of the library that built its network.
     """
-    release = parse_release(recording.inputs.get("version"))
-    if keywords := NetworkHooks.of(system.network).former_defaults(release):
+    if keywords := former_defaults(recording.inputs, system.network):
         former = system.assuming(**keywords)
         if replayed_text(former, recording) is not None:
             return former

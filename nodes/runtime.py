@@ -13,7 +13,7 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import field
 from typing import Any, Protocol, Self
 
-from .learned import Learned
+from .learned import Learned, SettingKey
 from .support.inspection import stored_attribute
 from .support.records import record
 
@@ -135,12 +135,8 @@ class Runtime:
         """
         return learned | Learned(may_widen=True)
 
-    def as_stored(self, learned: Learned) -> Learned:
-        """Return a stored trace's settings `learned`, with old defaults for any that it lacks."""
-        return learned
-
-    def as_released(self, version: str | None, learned: Learned) -> Learned:
-        """Return `learned`, plus the settings that make nodes behave as in release `version`."""
+    def with_simulation(self, learned: Learned, settings: Mapping[SettingKey, int]) -> Learned:
+        """Return `learned` plus `settings`, if this runtime simulates sockets, files and so on."""
         return learned
 
 

@@ -10,8 +10,34 @@ from roamcheck.model.compiler.network_layout import NodeBinding
 from roamcheck.model.network import Network
 from roamcheck.model.support.format_versions import parse_release, version_of
 from roamcheck.model.worlds import WORLDS
-from roamcheck.nodes.learned import FORMER_SETS, Learned
+from roamcheck.nodes.learned import (
+    FORMER,
+    FORMER_SETS,
+    FORMER_SOCKETS,
+    BehaviourSetting,
+    Learned,
+    SettingKey,
+)
 from roamcheck.nodes.runtime import Runtime
+
+# The features of programs whose simulation has changed. A trace without a feature's setting either
+# predates the change, or never used that feature. Each comment gives the former behaviour.
+CHANGED_FEATURES: tuple[BehaviourSetting, ...] = (
+    # Up to release 0.5, TLS closed at once, the sets of `asyncio.wait` had one order, and jobs
+    # shared the loop's `threading.local` values. Programs shared the listeners on SQLAlchemy's
+    # classes, and compiling a statement took 1 µs.
+    "stand-ins",
+    # Up to 0.15:
+    "short reads",  # no read was cut short
+    "middle values",  # no middle value of a draw was tried
+    # Up to 0.16:
+    "compared draws",  # a draw had no further values
+    "clean disconnects",  # a disconnect was always a reset
+    "library reads",  # a library's read was whole
+    "folder orders",  # folders were sorted
+    "private loopback",  # loopback was open to all
+    "task races",  # only overlapping jobs were watched for races
+)
 
 
 def predates_summaries(header: Mapping[str, Any]) -> bool:
@@ -49,6 +75,10 @@ def with_former_runtime(header: Mapping[str, Any], runtime: Runtime, learned: Le
     """Return `learned`, plus the settings that make `runtime` act as in the trace's release."""
     if "built_sets" not in header:  # up to release 0.5, and with programs up to 0.16
         learned |= Learned(runtime_settings={FORMER_SETS: 1})
-    if predates_summaries(header):
-        learned = runtime.as_released(header.get("version"), learned)
-    return runtime.as_stored(learned)
+    features: list[SettingKey] = [("", name) for name in CHANGED_FEATURES]
+    settings = {key: FORMER for key in features if key not in learned.runtime_settings}
+    if predates_summaries(header):  # up to release 0.4, any dial reached any listener
+        settings["", "ipv6"] = FORMER
+        if header.get("version") == "0.3.0":
+            settings[FORMER_SOCKETS] = 1
+    return runtime.with_simulation(learned, settings)

@@ -35,10 +35,10 @@ FIRST_ADDRESS = IPv4Address("10.0.0.1")
 # A node with an IPv4 address may need an IPv6 address too, or the reverse. These extra addresses
 # are numbered from here, by IP version.
 SECOND_ADDRESSES = {4: ip_address("10.255.0.1"), 6: ip_address("fd00:ffff::1")}
-# The model-wide setting for how IPv6 is handled, followed by its values.
+# The model-wide setting for how IPv6 is handled. Unless it is DUAL_STACK, any dial reaches any
+# listener.
 IPV6: SettingKey = "", "ipv6"
 DUAL_STACK = 1
-FAMILIES_IGNORED = 2  # as in old traces, where any dial reached any listener
 
 
 def is_dual_stack() -> bool:

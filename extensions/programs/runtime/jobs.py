@@ -28,13 +28,13 @@ from queue import Queue
 from typing import Any, NamedTuple, Protocol, override
 
 from roamcheck.nodes.class_node import CURRENT, Effects, Node, handler_effects, reachable
-from roamcheck.nodes.learned import SettingKey
+from roamcheck.nodes.learned import FORMER, SettingKey
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.support.inspection import is_a
 from roamcheck.programs.timing import JOB
 
 from .addresses import Address
-from .fidelity import FAITHFUL, FORMER, TASK_RACES, is_faithful
+from .fidelity import FAITHFUL, TASK_RACES, is_faithful
 from .lasting import watched_by
 from .precision import precision_of
 from .races import TASKS, AccessWatch, Footprint, Footprints, race_warning

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
+from roamcheck.model.papers.scenario.tables import Table
 from roamcheck.spec.readings import TAKEN_OUT
 
 Edit = tuple[str, str, str]  # module, original text (every occurrence), replacement
@@ -82,9 +83,21 @@ EDITS: dict[str, tuple[Edit, ...]] = {
 READINGS: dict[str, tuple[str, ...]] = dict.fromkeys(EDITS, ("in", TAKEN_OUT))
 
 
-def removed_by(readings: Mapping[str, str]) -> frozenset[str]:
-    """Return the mechanisms that stored readings take out."""
-    return frozenset(name for name in EDITS if readings.get(name) == TAKEN_OUT)
+def named_in(text: str) -> dict[str, tuple[str, ...]]:
+    """Return the former readings that a scenario names, so that no error suggests the others."""
+    return {name: values for name, values in READINGS.items() if name in text}
+
+
+def split[T](readings: Mapping[str, T]) -> tuple[dict[str, T], frozenset[str]]:
+    """Return the stored readings that still exist, and the mechanisms that the others take out."""
+    current = {name: value for name, value in readings.items() if name not in READINGS}
+    return current, frozenset(name for name in READINGS if readings.get(name) == TAKEN_OUT)
+
+
+def split_table(table: Table) -> tuple[dict[str, object], frozenset[str]]:
+    """Do as `split`, for a trace's header. Raises FieldError if a former reading is invalid."""
+    former = {name: table.choice(name, values, "in") for name, values in READINGS.items()}
+    return split({**table.data, **former})
 
 
 def edited(module: str, text: str, removed: Collection[str]) -> str:

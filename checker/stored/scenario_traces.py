@@ -77,6 +77,10 @@ class Writer:
         is_apart = self.is_legacy and assume.notice == "apart"
         return replace(assume, notice=BROKERS_APART) if is_apart else assume
 
+    def current_message(self, data: Any) -> Any:
+        """Return a step's JSON message in today's form."""
+        return upgrade_message(data) if self.is_legacy else data
+
     def recorded_state(self, state: State, has_variant: bool) -> Any:
         """Return a state as this release represented it, and so hashed it."""
         values: Any = state
@@ -105,6 +109,11 @@ class Writer:
             if correction is not None:
                 return correction
         return find_correction(assume, step.step, step.message) if self.is_legacy else None
+
+
+def optional_keys(marker: object) -> tuple[str, ...]:
+    """Return the optional keys of a header in this format."""
+    return ("variant", "start") if version_of(marker) >= 5 else ("variant",)
 
 
 def is_overwritten(value: object) -> bool:

@@ -6,7 +6,6 @@ They appear in the closing block (`Ending`), the summary with PASSED or FAILED t
 
 from __future__ import annotations
 
-import re
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -33,13 +32,9 @@ def replay_command(path: Path, system: TraceSource, purpose: str = "") -> Comman
 def again(*options: str, purpose: str) -> Command:
     """Return the current command line with `options` added.
 
-    An option that has a value replaces an earlier use of the same flag. An earlier spelling of
-    `--seeds` becomes `--seeds`.
+    An option that has a value replaces an earlier use of the same flag.
     """
     words = sys.argv[1:]
-    for param in click.get_current_context().command.params:
-        if param.opts[0] == "--seeds":
-            words = [re.sub(rf"^({'|'.join(param.opts)})(?==|$)", "--seeds", w) for w in words]
     for flag, value in zip(options[::2], options[1::2], strict=False):
         if flag == "--accept":  # repeatable, so keep its earlier values
             continue

@@ -39,7 +39,7 @@ from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.restoring import ProgramTable
 from roamcheck.programs.runtime.frames import is_any_named
-from roamcheck.programs.runtime.jobs import ANYIO_3_STUBS, ANYIO_STUBS
+from roamcheck.programs.runtime.jobs import ANYIO_STUBS
 from roamcheck.programs.runtime.precision import Precision, Surroundings
 from roamcheck.programs.runtime.settings import Bounds, Settings
 from roamcheck.programs.runtime.sockets.sizes import Sizes
@@ -50,7 +50,6 @@ lazy from roamcheck.model.compiler.faults.ticks import exact_scale
 
 LIBRARY_STUBS = {
     "anyio": ANYIO_STUBS,
-    "anyio.to_thread": ANYIO_3_STUBS,
     "aiosqlite": AIOSQLITE_STUBS,
     "sqlalchemy": LISTENER_STUBS,
 }

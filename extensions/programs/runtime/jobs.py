@@ -656,20 +656,9 @@ async def run_in_anyio_worker(
             return await asyncio.wrap_future(Workers().submit(copy_context().run, call))
 
 
-def run_in_anyio_3_worker(node: JobOwner, function: Any, *arguments: Any, **options: Any) -> Any:
-    return run_in_anyio_worker(node, function, arguments, **options)
-
-
 def in_anyio_worker(function: Any, arguments: Any, loop: JobLoop, scope: object) -> Any:
     """Call a function with the thread-local values by which `anyio.from_thread` finds its loop."""
     backend = import_module("anyio._backends._asyncio")
-    if not hasattr(backend, "AsyncIOBackend"):  # release 3
-        with backend.claim_worker_thread("asyncio"):
-            backend.threadlocals.loop = loop
-            try:
-                return function(*arguments)
-            finally:
-                del backend.threadlocals.loop
     with backend.claim_worker_thread(backend.AsyncIOBackend, loop):
         backend.threadlocals.current_cancel_scope = scope
         try:
@@ -686,7 +675,4 @@ EXECUTOR_STUBS: dict[str, Callable[..., Any]] = {
 }
 ANYIO_STUBS: dict[str, Callable[..., Any]] = {
     "anyio._backends._asyncio.AsyncIOBackend.run_sync_in_worker_thread": run_in_anyio_worker
-}
-ANYIO_3_STUBS: dict[str, Callable[..., Any]] = {
-    "anyio._backends._asyncio.run_sync_in_worker_thread": run_in_anyio_3_worker
 }

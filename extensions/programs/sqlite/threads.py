@@ -156,7 +156,8 @@ def init_connection(
         _iter_chunk_size=iter_chunk_size,
         _tx=worker,
         _thread=worker,
-        start=worker.start,  # before aiosqlite 0.22, the connection itself is the thread
+        # Only aiosqlite before 0.22 calls it, but it enters the digests in stored traces.
+        start=worker.start,
     )
 
 

@@ -10,6 +10,7 @@ function of its node and input. The subpackages support that:
 * `objects/` freezes mutable objects into values, and restores them.
 * `calls/` runs a handler in each iteration order of its sets, and parses its result.
 * `guards/` refuses impure handlers, and blocks their access to the outside world.
+* `entropy/` gives a node random numbers and UUIDs that the checker controls.
 * `counters/` represents ever-growing numbers symbolically, so that a search can end.
 * `limits/` finds constants, such as a window size, that random runs should reach.
 

@@ -5,6 +5,6 @@ request (a *question*), such as an exhaustive check, is a frozen dataclass whose
 options. Every interface derives its flags or keywords from those fields (`entries.py`).
 `asking.question_from` alone chooses the kind, and refuses options that do not fit.
 
-Every pytest run imports these classes. To keep that fast, they import the checker only inside
-methods.
+Every pytest run imports these classes. To keep that fast, their imports of the core and of the
+features are `lazy`.
 """

@@ -1,6 +1,7 @@
 """Turn a scenario into a model to be searched.
 
-`layout` divides the model's state into parts, such as one per node and channel. `moves` defines the
-environment's actions, such as crashes, and `rounds` the brokers' heartbeats. `properties` says what
-to check, and `build` assembles the `Model`.
+`scenario/` reads the file. `layout.py` divides the model's state into slots, such as one per node
+and channel. `moves.py` defines the environment's actions, such as crashes, `radio.py` the loss of
+messages, and `rounds.py` the brokers' heartbeats. `properties.py` says what to check, and
+`build.py` assembles the `Model`.
 """

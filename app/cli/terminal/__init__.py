@@ -1,1 +1,1 @@
-"""Terminal output for all commands: tables, progress lines and suggestions of what to run next."""
+"""The output that commands share: reports, log messages, `--json` and what to run next."""

@@ -5,5 +5,8 @@ from each state of a small network that `universe.py` defines. `induction.py`, `
 `next_hops.py` check that each step preserves an invariant. If a step does not, `witness.py`
 searches for a real execution that violates the property. `prover.py` coordinates these parts.
 
+`unbounded/` proves an abstract model of the repair for any number of brokers, and `transfer.py`
+decides whether its theorems apply to the real handlers.
+
 Separately, `filter_logic.py` decides whether subscription filters overlap.
 """

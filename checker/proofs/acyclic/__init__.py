@@ -46,10 +46,11 @@ A table of neighbours has unboundedly many skeletons, so a step is left out if i
 restart may bring always do. If no step was left out, the property is proved. Otherwise it holds
 until an omitted step occurs.
 
-Why are all paths of a handler covered? --------------------------------------- A handler runs on
-*symbols*, which stand for any integer or node name, and record each comparison (`symbols.py`). Z3
-supplies inputs until the recorded paths cover all inputs. That is sound if the handler learns
-nothing unrecorded:
+Why are all paths of a handler covered?
+---------------------------------------
+A handler runs on *symbols*, which stand for any integer or node name, and record each comparison
+(`symbols.py`). Z3 supplies inputs until the recorded paths cover all inputs. That is sound if the
+handler learns nothing unrecorded:
 
 * An operation with no Z3 term restricts the path to the number's present value.
 * Node names can only be compared. A literal name in the code becomes a constant.

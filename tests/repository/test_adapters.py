@@ -16,8 +16,8 @@ from support.libraries import last_words, require
 
 ROOT = Path(__file__).parents[2]
 ADAPTERS = ROOT / "examples" / "adapters"
-GUIDE = (ROOT / "docs" / "guides" / "libraries.md").read_text(encoding="utf-8")
-FINDINGS = (ROOT / "docs" / "findings" / "libraries.md").read_text(encoding="utf-8")
+_, GUIDE = (ROOT / "docs" / "nodes.md").read_text(encoding="utf-8").split("\n## Libraries\n")
+FINDINGS = (ROOT / "docs" / "findings" / "others.md").read_text(encoding="utf-8")
 PONS = "pons-dtn==0.2.1"
 NRF24 = "circuitpython-nrf24l01==2.2.0"
 RFM = "adafruit-circuitpython-rfm==1.1.0"

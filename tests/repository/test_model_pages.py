@@ -13,19 +13,27 @@ from support.manual import (
     ROOT,
     SHOWN_COMMAND,
     assert_prints,
-    blocks_of,
     copy_example,
     follow_guide,
-    transcripts_of,
 )
+
+_, CAFE, ROUTING, PROOFS, PUBSUB = PAGES["docs/tutorial.md"].split("\n## ")
+
+
+def transcripts_in(section: str) -> list[tuple[str, str]]:
+    """Return each block of commands with their output, after the text that precedes it."""
+    blocks = [block for block in FENCED.finditer(section) if block[2].startswith("$ ")]
+    return [(section[: block.start()], block[2]) for block in blocks]
 
 
 @pytest.mark.parametrize(
-    ("guide", "example"), [("routing", "babel"), ("pubsub", "pubsub"), ("proofs", "aodvv2")]
+    ("section", "example"),
+    [(ROUTING, "babel"), (PUBSUB, "pubsub"), (PROOFS, "aodvv2")],
+    ids=["routing", "pubsub", "proofs"],
 )
-def test_a_guide_quotes_the_code_of_its_example(guide, example):
+def test_the_tutorial_quotes_the_code_of_its_example(section, example):
     source = (ROOT / "examples" / "classes" / f"{example}.py").read_text(encoding="utf-8")
-    before_readers_files, _ = PAGES[f"docs/guides/{guide}.md"].split("Save this as", 1)
+    before_readers_files, _ = section.split("Save this as", 1)
     excerpts = [text for kind, text in FENCED.findall(before_readers_files) if kind == "python"]
     assert excerpts
     for excerpt in excerpts:
@@ -34,7 +42,7 @@ def test_a_guide_quotes_the_code_of_its_example(guide, example):
 
 def test_the_tutorial_quotes_the_code_of_its_repair():
     source = (ROOT / "examples" / "classes" / "cafe_repaired.py").read_text(encoding="utf-8")
-    _, excerpt = blocks_of("docs/tutorial.md", "python")
+    _, excerpt = (text for kind, text in FENCED.findall(CAFE) if kind == "python")
     assert excerpt in source
 
 
@@ -55,8 +63,8 @@ def assert_reader_sees(transcript: str, before: str, example: str, folder: Path)
         pytest.param("pytest", marks=pytest.mark.slow),
     ],
 )
-def test_the_guide_to_pubsub_quotes_its_output(command, folder):
-    shown = [(before, text) for before, text in transcripts_of("pubsub") if f"$ {command} " in text]
+def test_the_tutorial_on_pubsub_quotes_its_output(command, folder):
+    shown = [(before, text) for before, text in transcripts_in(PUBSUB) if f"$ {command} " in text]
     assert shown
     for before, transcript in shown:
         assert_reader_sees(transcript, before, "pubsub.py", folder)
@@ -66,10 +74,10 @@ def test_the_guide_to_pubsub_quotes_its_output(command, folder):
     ("before", "transcript"),
     [
         pytest.param(before, transcript, id=str(number), marks=[pytest.mark.slow] if number else [])
-        for number, (before, transcript) in enumerate(transcripts_of("routing"))
+        for number, (before, transcript) in enumerate(transcripts_in(ROUTING))
     ],
 )
-def test_the_guide_to_routing_quotes_its_output(before, transcript, tmp_path):
+def test_the_tutorial_on_routing_quotes_its_output(before, transcript, tmp_path):
     assert_reader_sees(transcript, before, "babel.py", tmp_path)
 
 
@@ -77,11 +85,11 @@ def test_the_guide_to_routing_quotes_its_output(before, transcript, tmp_path):
     "number",
     [
         pytest.param(number, marks=[pytest.mark.slow] if "$ pytest" in transcript else [])
-        for number, (_, transcript) in enumerate(transcripts_of("proofs"))
+        for number, (_, transcript) in enumerate(transcripts_in(PROOFS))
     ],
 )
-def test_the_guide_to_proofs_quotes_its_output(number, tmp_path):
-    before, transcript = transcripts_of("proofs")[number]
+def test_the_tutorial_on_proofs_quotes_its_output(number, tmp_path):
+    before, transcript = transcripts_in(PROOFS)[number]
     assert_reader_sees(transcript, before, "aodvv2.py", tmp_path)
 
 

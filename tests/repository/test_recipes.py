@@ -7,7 +7,7 @@ import pytest
 
 from roamcheck import check, hunt
 
-PAGE = Path(__file__).parents[2] / "docs/guides/recipes.md"
+PAGE = Path(__file__).parents[2] / "docs/nodes.md"
 NETWORKS = """
 from roamcheck import Crash, Network, Partition
 
@@ -32,7 +32,7 @@ def somebody_got_it(net):
 
 
 def one_way(graph, trusts=False):
-    nodes = {name: Trusting() if trusts else TwoWayRadio() for name in graph}
+    nodes = {name: Trusting() if trusts else Radio() for name in graph}
     return Network(nodes, graph, latency=0.1, moves=[Partition("n00", "n01", one_way=True)],
                    eventually_always=[reaches_its_neighbours], converges_within=30)
 
@@ -50,7 +50,7 @@ def acknowledgements():
 
 @pytest.fixture
 def recipes(tmp_path):
-    section = PAGE.read_text(encoding="utf-8").split("\n## Radios")[1].split("\n## ")[0]
+    section = PAGE.read_text(encoding="utf-8").split("\n### Radios")[1].split("\n### ")[0]
     blocks = re.findall(r"```python\n(.*?)```", section, re.DOTALL)
     path = tmp_path / "recipes.py"
     path.write_text("\n\n".join([*blocks, NETWORKS]), encoding="utf-8")

@@ -1,4 +1,4 @@
-"""An independent explorer of docs/reference/networks.md, for frozen nodes.
+"""An independent explorer of docs/networks.md, for frozen nodes.
 
 It shares only the user's vocabulary with roamcheck. It omits function moves, monitors, notes,
 `within`, several initial states and requests of more than two parts.

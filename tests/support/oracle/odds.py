@@ -1,4 +1,4 @@
-"""An independent solver of docs/reference/probability.md, in exact fractions.
+"""An independent solver of the probabilities in docs/searches.md, in exact fractions.
 
 The scheduler picks a step of `explorer`, and then a coin decides whether its message is lost.
 With probability 1, an execution ends up taking exactly the choices of some end component forever.

@@ -1,4 +1,4 @@
-"""Signatures for those who read docs/reference/api.md as Markdown, where `:::` shows nothing."""
+"""Signatures for those who read docs/api.md as Markdown, where `:::` shows nothing."""
 
 import inspect
 import textwrap
@@ -15,7 +15,7 @@ from .transcripts import TABLED_FUNCTIONS
 
 
 def signature(name: str, function: Callable[..., Any]) -> str:
-    """Return the parameters with their defaults. `**options` stands for those in keywords.md."""
+    """Return the parameters with their defaults. `**options` stands for those in verdicts.md."""
     tabled = Entry(name, PYTHON).help() if name in TABLED_FUNCTIONS else {}
     hidden = {"self", "unknown", *tabled}  # `**unknown` only serves to refuse a keyword
     parameters = [
@@ -33,7 +33,9 @@ def function_signatures() -> str:
     """Return the signatures of the functions that do the work of the main commands."""
     names = ("check", "hunt", "sweep", "compare", "replay")
     lines = [signature(name, getattr(roamcheck, name)) for name in names]
-    return "\n".join(["```text", *lines, "```", "", "`options` are [the keywords](keywords.md)."])
+    return "\n".join(
+        ["```text", *lines, "```", "", "`options` are [the keywords](verdicts.md#keywords)."]
+    )
 
 
 def assertions_of(cls: type) -> list[str]:

@@ -9,7 +9,7 @@ go unread, so the functions here record only the gaps that a program actually me
   dials too early.
 
 Each gap becomes an assumption, a sentence in which "{}" stands for the node. Code elsewhere calls
-`Precision.assume` directly for simpler gaps. docs/reference/programs.md lists them all.
+`Precision.assume` directly for simpler gaps. docs/programs.md lists them all.
 """
 
 from __future__ import annotations

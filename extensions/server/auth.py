@@ -9,6 +9,9 @@ The dialler, which opened the connection, and the acceptor exchange four lines o
 
 The acceptor answers last, so a stranger who connects gets nothing to test guesses against. Later
 lines are neither encrypted nor signed. Without a secret there is no handshake.
+
+Values are lower-case hexadecimal, and A and B have 32 random digits. The dialler has 10 s for the
+exchange, which precedes its `hello`.
 """
 
 from __future__ import annotations

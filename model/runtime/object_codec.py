@@ -7,6 +7,22 @@ This extends `MessageCodec`, which handles immutable values. Some messages and t
     (log, log)               [{"kind": "list", "of": [], "$id": 0}, {"$same": 0}]
 
 A mutable object is decoded by filling in an empty instance, so its constructor does not run.
+
+The other types are written like this:
+
+    an enum member           {"kind": "Colour", "name": "RED"}
+    list, set, frozenset, bytes, complex, range, infinity
+                             {"kind": "list", "of": [2]}
+    {1: "a"}                 {"kind": "dict", "of": [[1, "a"]]}
+    Decimal, Fraction, date, UUID, path, IP address, combined flags
+                             {"kind": "decimal.Decimal", "$args": ["1.10"]}
+    another value object     {"kind": "Money", "$state": [["cents", 5]]}
+    class, function, sentinel
+                             {"$ref": "Ping"}
+
+If an object has a field called `kind`, the name of its class goes into `$type`. If two classes are
+both called `Ping`, the second is `Ping#2`. A dict takes the form with `"of"` if a key is not a
+string, begins with `$`, or is `kind`, `took` or `welcome`.
 """
 
 from __future__ import annotations

@@ -18,7 +18,7 @@ from roamcheck import strategies
 from roamcheck.server import broker
 
 ROOT = Path(__file__).parent.parent.parent
-PAGE = (ROOT / "docs" / "reference" / "api.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "api.md").read_text(encoding="utf-8")
 ENTRY = re.compile(r"^::: (\S+)(?:\n +options: \{members: \[(.*?)\])?", re.MULTILINE)
 MEMBERS = {path: re.findall(r"\w+", members) for path, members in ENTRY.findall(PAGE)}
 PLUGIN = "roamcheck.app.testing.pytest_plugin"
@@ -94,7 +94,7 @@ def test_every_fixture_is_on_the_page():
 
 
 def test_what_the_promise_of_compatibility_names_is_on_the_page():
-    promise = (ROOT / "docs" / "reference" / "compatibility.md").read_text(encoding="utf-8")
+    promise = (ROOT / "docs" / "README.md").read_text(encoding="utf-8")
     (modules,) = re.findall(r"`roamcheck\.spec\.\{(.*?)\}`", promise)
     names = {"roamcheck.app.cli.main", *(f"roamcheck.spec.{name}" for name in modules.split(","))}
     assert names - MEMBERS.keys() == set()
@@ -127,10 +127,9 @@ def test_a_docstring_that_lists_arguments_lists_them_all():
         assert {name for name in names if f"\n    {name}: " not in text} <= {"self"}, path
 
 
-def test_a_reader_of_the_markdown_finds_a_line_on_each_name():
-    rows = set(re.findall(r"^\| `(\S+)` \| \S", PAGE, re.MULTILINE))
-    without_row = [path for path in MEMBERS if not {path, path.rpartition(".")[2]} & rows]
-    assert without_row == ["roamcheck.nodes.interface"]  # a sentence introduces it
+def test_the_index_has_every_exported_name():
+    index = PAGE.partition("<!-- generated: exports -->")[2].partition("<!-- end -->")[0]
+    assert sorted(re.findall(r"`(\w+)`", index)) == sorted(roamcheck.__all__)
 
 
 def test_a_reader_of_the_markdown_finds_the_current_signatures():

@@ -58,7 +58,7 @@ def test_the_lockstep_passes_until_the_broker_replays_an_event_twice(tmp_path):
 
 
 def test_the_suite_imports_only_what_the_api_reference_has():
-    page = (ROOT / "docs" / "reference" / "api.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "api.md").read_text(encoding="utf-8")
     public = set()
     for path, members in re.findall(
         r"^::: (\S+)(?:\n +options: \{members: \[(.*?)\])?", page, re.M

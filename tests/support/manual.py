@@ -61,10 +61,3 @@ def follow_guide(text: str, folder: Path) -> None:
         (folder / name).write_text(code, encoding="utf-8")
     for name, diff in asyncio_tutorial.EDIT.findall(text):
         asyncio_tutorial.apply_edit(folder / name, diff)
-
-
-def transcripts_of(guide: str) -> list[tuple[str, str]]:
-    """Return each block of commands with their output, after the text that precedes it."""
-    text = PAGES[f"docs/guides/{guide}.md"]
-    blocks = [block for block in FENCED.finditer(text) if block[2].startswith("$ ")]
-    return [(text[: block.start()], block[2]) for block in blocks]

@@ -148,10 +148,10 @@ def test_sweep_function_refuses_bad_arguments(target, keywords, message):
 
 
 def test_documented_columns_match_the_schemas():
-    page = (ROOT / "docs" / "reference" / "files.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "formats.md").read_text(encoding="utf-8")
     section = page.partition("Both tables begin with")[2].partition("###")[0]
-    outcomes = {"holds", "violated", "undecided", "not-applicable", "measured"}  # not columns
-    documented = set(re.findall(r"`(\w+)`", section)) - outcomes - {"unknown"}
+    names = " ".join(re.findall(r"^\* (.*?): ", section, re.MULTILINE))
+    documented = set(re.findall(r"`(\w+)`", names))
     assert documented == {*JOBS.names, *VIOLATIONS.names}
 
 

@@ -1,5 +1,5 @@
 # An image for Spark's executors on Kubernetes. It has not been built or run.
-# PYTHON, SPARK and PACKAGES must match the driver; see docs/guides/spark.md.
+# PYTHON, SPARK and PACKAGES must match the driver; see docs/sweeps.md.
 ARG PYTHON=3.15
 ARG SPARK=4.3.0
 

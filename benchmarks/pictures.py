@@ -1,6 +1,6 @@
 """Draw the manual's pictures in docs/pictures/ from real runs. It needs Chromium.
 
-The curves come from a sweep of docs/guides/loss.md. A folder that already has that sweep is only
+The curves come from a sweep of docs/sweeps.md. A folder that already has that sweep is only
 read.
 """
 
@@ -46,8 +46,8 @@ def draw_counterexample(scratch: Path) -> None:
 
 
 def draw_sweep_report(scratch: Path) -> None:
-    """Draw the report of the sweep in docs/guides/variants.md."""
-    guide = (ROOT / "docs" / "guides" / "variants.md").read_text(encoding="utf-8")
+    """Draw the report of the sweep in docs/study.md."""
+    guide = (ROOT / "docs" / "study.md").read_text(encoding="utf-8")
     shutil.copy(ROOT / "examples" / "variants" / "announce.py", scratch / "mine.py")
     sweep, report = re.findall(r"^\$ roamcheck (.* hunt\.d .*)", guide, re.MULTILINE)
     roamcheck(*sweep.split(), cwd=scratch, expected=1)
@@ -56,8 +56,8 @@ def draw_sweep_report(scratch: Path) -> None:
 
 
 def draw_delivery_by_brokers(runs: Path, scratch: Path) -> None:
-    """Draw the loss guide's sweep by size, and run it first if `runs` does not have it."""
-    guide = (ROOT / "docs" / "guides" / "loss.md").read_text(encoding="utf-8")
+    """Draw the sweep by size of docs/sweeps.md, and run it first if `runs` does not have it."""
+    guide = (ROOT / "docs" / "sweeps.md").read_text(encoding="utf-8")
     (command,) = re.findall(r"roamcheck (sweep .*) --out size\.d", guide.replace("\\\n", " "))
     folder = runs / "size.d"
     if not folder.exists():

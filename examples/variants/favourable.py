@@ -3,7 +3,7 @@
     roamcheck check client-then-broker --protocol examples/variants/favourable.py
 
 Each rule prefers a sentence of the prose to the pseudocode. Sections are those of the 2019 report
-(TR19), or of its journal version (WN23). docs/appendix/prose.md says what speaks against each rule.
+(TR19), or of its journal version (WN23). docs/semantics.md says what speaks against each rule.
 One rule goes further than the text: a returned event is resent at once, although §5 stores it.
 
 The file brings its own readings, so one sweep can compare it with the pseudocode and the repair.

@@ -1,7 +1,7 @@
 """Parse JSON that comes from outside, and word the refusal of any input that is beyond a limit.
 
 This module and `toml.py` lie in the lowest layer because both the checker and the server use them.
-Every limit on input is listed in docs/reference/commands.md.
+Every limit on input is listed in docs/verdicts.md.
 """
 
 from __future__ import annotations

@@ -23,7 +23,7 @@ from roamcheck.server import auth, cluster, secret, wire
 from roamcheck.server.broker import content, service
 from support.commands import roamcheck
 
-MANUAL = Path(__file__).parents[2] / "docs/reference/commands.md"
+MANUAL = Path(__file__).parents[2] / "docs/verdicts.md"
 UNITS = {"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
 MAX_REQUEST_BYTES = 64 << 10  # of the standard library's server
 ROWS = {

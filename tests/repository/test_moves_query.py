@@ -1,4 +1,4 @@
-"""The query over workloads and moves in the guide to Spark agrees with plain Python."""
+"""The query over workloads and moves in docs/sweeps.md agrees with plain Python."""
 
 import re
 from collections import Counter
@@ -10,7 +10,7 @@ import pytest
 from roamcheck.checker.cluster.session import spark_session
 from support.commands import roamcheck
 
-GUIDE = Path(__file__).parents[2] / "docs" / "guides" / "spark.md"
+GUIDE = Path(__file__).parents[2] / "docs" / "sweeps.md"
 KINDS = "--kinds=migrate --kinds=merge --kinds=link-down,merge"
 
 

@@ -1,4 +1,4 @@
-"""The nightly job of the guide to Spark, with a few seeds: a good night, and then a bad one."""
+"""The nightly job of docs/sweeps.md, with a few seeds: a good night, and then a bad one."""
 
 import re
 import subprocess
@@ -11,7 +11,7 @@ from roamcheck.checker.cluster.session import spark_session
 from support.commands import roamcheck
 
 ROOT = Path(__file__).parents[2]
-GUIDE = ROOT / "docs" / "guides" / "spark.md"
+GUIDE = ROOT / "docs" / "sweeps.md"
 MODEL = """
 from roamcheck import Network, Node
 

@@ -20,12 +20,9 @@ from support.manual import (
     SHOWN_COMMAND,
     assert_prints,
     blocks_of,
-    copy_example,
     follow_guide,
     run_in_shell,
-    transcripts_of,
 )
-from support.tables import sample
 
 
 def assert_sweep_prints_what_is_quoted(page: str, folder: Path) -> None:
@@ -35,64 +32,69 @@ def assert_sweep_prints_what_is_quoted(page: str, folder: Path) -> None:
 
 
 @pytest.mark.slow
-def test_the_guide_to_spark_quotes_its_grid_by_size(folder):
-    assert_sweep_prints_what_is_quoted("docs/guides/spark.md", folder)
+def test_the_page_on_sweeps_quotes_its_grid_by_size(folder):
+    assert_sweep_prints_what_is_quoted("docs/sweeps.md", folder)
 
 
-def quoted_sessions() -> Iterator[object]:
-    """Yield the blocks in which excerpts of the output follow each `$ command`."""
-    for page in ("docs/guides/hunts.md", "docs/guides/choosing.md"):
-        for number, block in enumerate(blocks_of(page, "text")):
-            yield pytest.param(block, id=f"{page}-{number}")
+STUDY = PAGES["docs/study.md"]
 
 
-@pytest.mark.parametrize("block", sample([*quoted_sessions()], rows=1))
-def test_commands_print_what_is_quoted(block, tmp_path):
-    if "babel.py" in block and "roamcheck init" not in block:
-        copy_example("babel.py", tmp_path)
-    for session in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]:
-        command, _, shown = session.partition("\n")
-        assert_prints(command, shown, tmp_path)
-
-
-DESIGN = PAGES["docs/guides/variants.md"]
-
-
-def design_transcripts() -> Iterator[object]:
+def study_transcripts() -> Iterator[object]:
     """Yield each block of commands with their output, and the text of the guide before it."""
-    for block in FENCED.finditer(DESIGN):
-        if block[2].startswith("$ "):
+    for block in FENCED.finditer(STUDY):
+        # The sweep of loss and its report have a test of their own.
+        if block[2].startswith("$ ") and "loss.d" not in block[2]:
             command = block[2].splitlines()[0].removeprefix("$ ")
             is_slow = command.startswith(("roamcheck compare", "roamcheck sweep", "pytest"))
+            is_slow |= "--mutant" in command
             marks = [pytest.mark.slow] if is_slow else []
-            yield pytest.param(DESIGN[: block.start()], block[2], id=command, marks=marks)
+            yield pytest.param(STUDY[: block.start()], block[2], id=command, marks=marks)
 
 
-def test_the_guide_to_variants_ends_with_the_code_of_its_example(tmp_path):
-    follow_guide(DESIGN, tmp_path)
+def test_the_study_ends_with_the_code_of_its_example(tmp_path):
+    follow_guide(STUDY, tmp_path)
     example = (ROOT / "examples" / "variants" / "announce.py").read_text(encoding="utf-8")
     _, code = example.replace("\n\n\n", "\n\n").split('"""\n\n')
     assert (tmp_path / "mine.py").read_text(encoding="utf-8") == code
 
 
-def test_the_new_field_of_the_guide_to_variants_changes(tmp_path):
-    follow_guide(DESIGN, tmp_path)
-    with (tmp_path / "counted.py").open("a", encoding="utf-8") as file:
-        file.write("def unheard(i: Counting):\n    return i.heard == 0\n")
-        file.write("protocol = variant(protocol, always=[unheard])\n")
+COUNTED = """
+import dataclasses
+
+import mine
+from roamcheck import counter, variant
+from roamcheck.spec.state import Broker
+
+@dataclasses.dataclass(frozen=True)
+class Counting(Broker):
+    heard: int = counter(0)
+
+def on_here(i, z, m, rules):
+    return mine.on_here(dataclasses.replace(i, heard=i.heard + 1), z, m, rules)
+
+def unheard(i: Counting):
+    return i.heard == 0
+
+protocol = variant(mine.protocol, broker=Counting, handlers={mine.Here: on_here}, always=[unheard])
+"""
+
+
+def test_a_variant_of_the_variant_of_the_study_can_add_a_field(tmp_path):
+    follow_guide(STUDY, tmp_path)
+    (tmp_path / "counted.py").write_text(COUNTED, encoding="utf-8")
     command = "roamcheck check client-then-broker --protocol counted.py"
     assert_prints(command, "FAILED client-then-broker: unheard is violated", tmp_path)
 
 
-@pytest.mark.parametrize("file", ["resend.py", "repair.py", "expiry.py"])
+@pytest.mark.parametrize("file", ["copies.py", "resend.py", "repair.py", "expiry.py"])
 def test_a_variant_that_the_manual_presents_as_correct_passes_a_hunt(file, tmp_path):
     shutil.copytree(ROOT / "examples" / "variants", tmp_path, dirs_exist_ok=True)
-    follow_guide(DESIGN, tmp_path)
+    follow_guide(STUDY, tmp_path)
     assert_prints(f"roamcheck hunt {file} --brokers 2-5 --seeds 30 --first", "PASSED", tmp_path)
 
 
-@pytest.mark.parametrize(("before", "transcript"), [*design_transcripts()])
-def test_the_guide_to_variants_quotes_its_output(before, transcript, tmp_path):
+@pytest.mark.parametrize(("before", "transcript"), [*study_transcripts()])
+def test_the_study_quotes_its_output(before, transcript, tmp_path):
     follow_guide(before, tmp_path)
     for command, excerpt in SHOWN_COMMAND.findall(transcript):
         assert_prints(command, excerpt, tmp_path)
@@ -100,8 +102,8 @@ def test_the_guide_to_variants_quotes_its_output(before, transcript, tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("is_corrected", "outcome"), [(False, "1 failed"), (True, "1 passed")])
-def test_the_gate_of_the_guide_to_variants_needs_its_correction(is_corrected, outcome, tmp_path):
-    follow_guide(DESIGN if is_corrected else asyncio_tutorial.EDIT.sub("", DESIGN), tmp_path)
+def test_the_gate_of_the_study_needs_its_correction(is_corrected, outcome, tmp_path):
+    follow_guide(STUDY if is_corrected else asyncio_tutorial.EDIT.sub("", STUDY), tmp_path)
     process = run_in_shell("pytest -q -k subscribers_may_move", tmp_path)
     assert outcome in process.stdout
     assert ("a counterexample" in process.stdout) != is_corrected
@@ -109,12 +111,12 @@ def test_the_gate_of_the_guide_to_variants_needs_its_correction(is_corrected, ou
 
 @pytest.mark.slow  # test_compare.py has smaller comparisons that break a scenario
 @pytest.mark.parametrize("is_edited", [False, True])
-def test_the_gate_of_the_guide_to_variants_catches_a_harmful_edit(is_edited, tmp_path):
-    follow_guide(DESIGN, tmp_path)
-    assert run_in_shell(re.search(r"roamcheck init .*", DESIGN)[0], tmp_path).returncode == 0
+def test_the_gate_of_the_study_catches_a_harmful_edit(is_edited, tmp_path):
+    follow_guide(STUDY, tmp_path)
+    assert run_in_shell(re.search(r"roamcheck init .*", STUDY)[0], tmp_path).returncode == 0
     if is_edited:
         idea = tmp_path / "idea.py"
-        deleted = re.search(r"delete `(.*?)`", DESIGN)[1]
+        deleted = re.search(r"delete `(.*?)`", STUDY)[1]
         idea.write_text(idea.read_text("utf-8").replace(deleted, ""), "utf-8")
     outcome = "subscriber-follows-moved-broker … 1 failed" if is_edited else "1 passed"
     assert_prints("pytest -q test_idea.py", outcome, tmp_path)
@@ -127,23 +129,43 @@ def test_the_gate_of_the_guide_to_variants_catches_a_harmful_edit(is_edited, tmp
         pytest.param("--protocol mine.py --world real", marks=pytest.mark.slow),
     ],
 )
-def test_the_failures_that_the_guide_to_variants_only_mentions_exist(options, tmp_path):
-    follow_guide(DESIGN, tmp_path)
+def test_the_failures_that_the_study_only_mentions_exist(options, tmp_path):
+    follow_guide(STUDY, tmp_path)
     command = f"roamcheck check --brokers 2-3 --kinds client-move --first {options}"
     assert run_in_shell(command, tmp_path).returncode == 1
 
 
-def test_the_guide_to_the_suite_checks_its_invariant(tmp_path):
-    before, transcript = transcripts_of("suite")[0]
-    follow_guide(before, tmp_path)
-    ((command, excerpt),) = SHOWN_COMMAND.findall(transcript)
-    assert_prints(command, excerpt, tmp_path)
+def test_a_timer_that_repeats_the_migration_survives_a_lost_message(folder):
+    command = "roamcheck check hunt-lost-control --protocol examples/variants/resend.py"
+    assert_prints(command, "PASSED hunt-lost-control: 10 hold, 2 hold vacuously", folder)
 
 
 @pytest.mark.slow
-def test_the_invariant_of_the_guide_to_the_suite_can_be_swept_on_spark(tmp_path):
+def test_the_study_ends_with_a_table_and_a_figure_of_bursts(tmp_path):
+    follow_guide(STUDY, tmp_path)
+    blocks = [block for block in blocks_of("docs/study.md", "text") if "loss.d" in block]
+    for command, excerpt in SHOWN_COMMAND.findall("".join(blocks)):
+        assert_prints(command, excerpt, tmp_path)
+    assert "bursts of 4" in (tmp_path / "figures" / "delivery.tex").read_text(encoding="utf-8")
+    figure = (tmp_path / "figures" / "delivery.svg").read_text(encoding="utf-8")
+    assert "bursts of 4" in figure
+    assert "copies: 3" in figure
+
+
+@pytest.mark.parametrize(
+    ("protocol", "verdict"),
+    [("hops.py", "FAILED … idle_link_agrees is violated"), ("hops.py:repaired", "PASSED")],
+)
+def test_only_the_repair_keeps_the_documented_invariant(protocol, verdict, tmp_path):
+    follow_guide(PAGES["docs/variants.md"], tmp_path)
+    options = f"--protocol {protocol} --property idle_link_agrees"
+    assert_prints(f"roamcheck check client-then-broker {options}", verdict, tmp_path)
+
+
+@pytest.mark.slow
+def test_the_documented_invariant_can_be_swept_on_spark(tmp_path):
     pytest.importorskip("pyspark")
-    follow_guide(PAGES["docs/guides/suite.md"], tmp_path)
+    follow_guide(PAGES["docs/variants.md"], tmp_path)
     command = (
         "roamcheck sweep --protocol hops.py --protocol hops.py:repaired"
         " --property idle_link_agrees --brokers 4,8 --seeds 20 --out hops.d"
@@ -155,7 +177,7 @@ def test_the_invariant_of_the_guide_to_the_suite_can_be_swept_on_spark(tmp_path)
 
 
 def test_the_documented_scenario_is_valid(tmp_path):
-    page = FENCED.findall(PAGES["docs/guides/scenarios.md"])
+    page = FENCED.findall(STUDY)
     (example,) = [text for kind, text in page if kind == "toml" and text.startswith("format")]
     (tmp_path / "shown.toml").write_text(example, encoding="utf-8")
     process = run_in_shell("roamcheck check shown.toml --json -", tmp_path)
@@ -164,8 +186,8 @@ def test_the_documented_scenario_is_valid(tmp_path):
 
 
 @pytest.mark.parametrize("do", MOVES)
-def test_the_guide_to_scenarios_lists_the_keys_of_each_move(do):
-    (cell,) = re.findall(rf"^\|[^|]*`{do}`[^|]*\|(.*)\|$", PAGES["docs/guides/scenarios.md"], re.M)
+def test_the_semantics_page_lists_the_keys_of_each_move(do):
+    (cell,) = re.findall(rf"^\|[^|]*`{do}`[^|]*\|(.*)\|$", PAGES["docs/semantics.md"], re.M)
     required, _, optional = cell.partition("optionally")
     required = required.replace("`subscriber` or `publisher`", "`client`")
     assert tuple(re.findall(r"`(\w+)`", required)) == MOVES[do]

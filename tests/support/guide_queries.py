@@ -1,4 +1,4 @@
-"""Runs the queries of the guide to Spark on a small hunt."""
+"""Runs the queries of docs/sweeps.md on a small hunt."""
 
 import re
 from pathlib import Path
@@ -6,7 +6,7 @@ from pathlib import Path
 from support.commands import roamcheck
 from support.reports import report_json
 
-GUIDE = Path(__file__).parents[2] / "docs" / "guides" / "spark.md"
+GUIDE = Path(__file__).parents[2] / "docs" / "sweeps.md"
 HUNT = "--protocol=mft-pubsub --brokers=3,4 --moves=6 --seeds=7 --master=none --workers=1"
 
 

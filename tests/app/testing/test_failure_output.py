@@ -12,7 +12,7 @@ from roamcheck import check
 from roamcheck.checker.core.audit.rerun import output_of
 from support.commands import roamcheck as command
 
-GUIDE = Path(__file__).parents[3] / "docs" / "guides" / "tests.md"
+GUIDE = Path(__file__).parents[3] / "docs" / "study.md"
 MODEL = """
 import logging
 from roamcheck import Network, Node

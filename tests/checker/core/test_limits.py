@@ -1,4 +1,4 @@
-"""The limits of docs/reference/commands.md. Memory use is mocked."""
+"""The limits of docs/verdicts.md. Memory use is mocked."""
 
 import signal
 import subprocess

@@ -1,6 +1,6 @@
 """Model how busy a swept hunt keeps a large cluster, and compare the model with local Spark.
 
-    python benchmarks/cluster_model.py [--keep]
+    python benchmarks/cluster_model.py
 
 The real stages, `run_on_spark` and `TaskQueue` drive a first-in, first-out cluster in virtual time.
 Its costs are measured first, on this machine. Then 16 real slots run a hunt whose seeds sleep
@@ -8,8 +8,7 @@ instead of computing, which needs idle cores. The script fails if the model is 1
 
 The hunt finds nothing, and no task is retried. The model leaves out start-up, the network,
 contention for the disk, and the limits of Spark's scheduler. "busy" is the share of the slots' time
-that the seeds take, and "busy_with_summary" also counts the wait for the closing summary. --keep
-writes benchmarks/results/cluster_model.json.
+that the seeds take, and "busy_with_summary" also counts the wait for the closing summary.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ from unittest.mock import patch
 
 import numpy as np
 import pyarrow as pa
-from harness import RESULTS, BenchmarkError, conditions, save_results
+from harness import BenchmarkError, conditions
 
 from roamcheck.checker.cluster.actions import Action, TaskProgress
 from roamcheck.checker.sweeps.jobs import Batch, Job, JobList
@@ -359,16 +358,13 @@ def measure(scratch: Path) -> dict[str, Any]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    parser.add_argument("--keep", action="store_true", help="store the results")
-    args = parser.parse_args()
+    parser.parse_args()
     with TemporaryDirectory() as scratch:
         results = measure(Path(scratch))
     print(json.dumps(results, indent=1))
     real, modelled = (results["validation"][name]["busy"] for name in ("real", "modelled"))
     if abs(real - modelled) > TOLERANCE:
         raise BenchmarkError(f"the slots were {real:.0%} busy, but the model says {modelled:.0%}")
-    if args.keep:
-        save_results(RESULTS / "cluster_model.json", results)
 
 
 if __name__ == "__main__":

@@ -1,33 +1,30 @@
 """Summarize the output of `roamcheck evaluate` for the findings.
 
-    roamcheck evaluate C2 C4 C8 --seeds 5 --speeds 2,10 --reading return-to=table --out small.d
-    roamcheck evaluate C2 C4 C8 --seeds 5 --speeds 2,10 --protocols mft-pubsub,mft-pubsub-r \\
-        --set publisher_acks=1 --set replay_acks=1 --reading return-to=table --out small-acks.d
+    roamcheck evaluate C2 C4 C8 --seeds 5 --speeds 2,10 --protocols mft-pubsub,mft-pubsub-r,aodv \\
+        --out small.d
+    roamcheck evaluate C2 C4 C8 --seeds 5 --speeds 2,10 --protocols mft-pubsub-r \\
+        --set publisher_acks=1 --set replay_acks=1 --out small-acks.d
     python benchmarks/evaluation.py small.d small-acks.d [DIR…]
 
-docs/appendix/findings.md lists the other configurations, seeds and speeds that were run.
-Writes medians to benchmarks/results/evaluation.json and evaluation-acks.json, and figures to
-docs/pictures/.
+The further folders hold C16 with `--seeds 3`, and C32 with `--seeds 1`. Writes the medians to
+benchmarks/results/evaluation.json and evaluation-acks.json, for docs/findings/radio.md.
 """
 
 from __future__ import annotations
 
 import json
 import sys
-import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from roamcheck.app.cli.commands.papers.evaluate import group_by_cell, save_figures
+from roamcheck.app.cli.commands.papers.evaluate import group_by_cell
 from roamcheck.app.cli.commands.papers.radio_simulation import medians
 from roamcheck.checker.stored.sweeps.layouts import evaluation_records
 
 ROOT = Path(__file__).parent.parent
 RESULTS = ROOT / "benchmarks" / "results"
 ACKS = ("publisher_acks", "replay_acks")
-SHOWN_SPEEDS = ("2", "10")  # m/s
-SHOWN = ("figure-5-delivery-rate", "overall-delivery-rate")
 
 
 def write_medians(file_name: str, records: Sequence[Mapping[str, Any]]) -> None:
@@ -56,14 +53,6 @@ def main() -> None:
     records = [run for run in runs if not any(map(run["world"].get, ACKS))]
     write_medians("evaluation.json", records)
     write_medians("evaluation-acks.json", with_acks)
-    with tempfile.TemporaryDirectory() as folder:
-        save_figures(
-            Path(folder),
-            [record for record in records if record["set"]["speed"] in SHOWN_SPEEDS],
-        )
-        for path in Path(folder).glob("*.svg"):
-            if path.stem in SHOWN:
-                (ROOT / "docs" / "pictures" / path.name).write_bytes(path.read_bytes())
 
 
 if __name__ == "__main__":

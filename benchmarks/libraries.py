@@ -1,6 +1,6 @@
 """Check the releases before and after the fixes of five known bugs in third-party libraries.
 
-    python benchmarks/libraries.py && python benchmarks/update_docs.py --only libraries
+    python benchmarks/libraries.py
 
 pip installs each release into a temporary folder, which precedes the environment's own packages.
 Both releases of a pair get the same model and parameters. The script fails, and stores nothing,
@@ -19,8 +19,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from doc_parts.tables import ROOT, Record, load_results, table
-from harness import processor
+from doc_parts.tables import ROOT, Record
 
 RESULTS = ROOT / "benchmarks" / "results" / "libraries.json"
 
@@ -109,21 +108,14 @@ def run_module(command: list[str], cwd: Path, packages: Path | None = None) -> s
     return process.stdout
 
 
-def children_cpu_seconds() -> float:
-    times = os.times()
-    return times.children_user + times.children_system
-
-
 def check_release(bug: KnownBug, version: str, scratch: Path) -> Record:
-    """Return the verdicts, state count and CPU time of `roamcheck check` on one release."""
+    """Return the verdicts and the count of states of `roamcheck check` on one release."""
     packages = install(bug.package, version, scratch)
     command = ["roamcheck", "check", str(ROOT / bug.model), "--workers", "1", "--json", "-"]
     command += [f"--set={param}" for param in bug.params]
-    start = children_cpu_seconds()
     result = json.loads(run_module(command, scratch, packages))
     return {
         "version": version,
-        "cpu_seconds": round(children_cpu_seconds() - start, 2),
         "states": result["states"],
         "properties": {
             name: {key: prop[key] for key in ("verdict", "length", "why")}
@@ -141,21 +133,6 @@ def require_fix(bug: KnownBug, old: Record, fixed: Record) -> None:
         sys.exit(f"{bug.package} {bug.fixed}: expected holds, got {fixed['properties']}")
 
 
-def release_table() -> str:
-    """Return the stored results as a Markdown table."""
-    results = load_results("libraries")
-    header = ["Library", "Bug", "Violated in", "Steps", "CPU s", "Holds in", "States", "CPU s"]
-    rows = []
-    for bug, pair in zip(BUGS, results["pairs"], strict=True):
-        old, fixed = pair["old"], pair["fixed"]
-        steps = old["properties"][bug.prop]["length"]
-        before = [old["version"], steps, f"{old['cpu_seconds']:.1f}"]
-        after = [fixed["version"], f"{fixed['states']:,}", f"{fixed['cpu_seconds']:.1f}"]
-        rows.append([bug.package, bug.summary, *before, *after])
-    machine = f"{results['processor']}, Python {results['python']}"
-    return f"{table(header, rows, left=2)}\n\nCPU time of one whole `check` command; {machine}."
-
-
 def main() -> None:
     pairs = []
     with TemporaryDirectory() as scratch:
@@ -163,9 +140,9 @@ def main() -> None:
             old = check_release(bug, bug.old, Path(scratch))
             fixed = check_release(bug, bug.fixed, Path(scratch))
             require_fix(bug, old, fixed)
-            print(f"{bug.package}: violated in {bug.old}, holds in {bug.fixed}", flush=True)
+            print(f"{bug.package} {bug.old} to {bug.fixed} fixes: {bug.summary}", flush=True)
             pairs.append({"model": bug.model, "params": bug.params, "old": old, "fixed": fixed})
-    results = {"processor": processor(), "python": platform.python_version(), "pairs": pairs}
+    results = {"python": platform.python_version(), "pairs": pairs}
     RESULTS.write_text(json.dumps(results, indent=1) + "\n", encoding="utf-8")
 
 

@@ -1,4 +1,4 @@
-"""Summarize the papers' raw data, and count PUB and REP in the simulation for comparison.
+"""Summarize the papers' raw data: its medians, and its counts of PUB, REP and frames.
 
     python benchmarks/published_data.py MFTPubSub.sqlite
     python benchmarks/update_docs.py --only radio
@@ -18,13 +18,11 @@ from pathlib import Path
 from statistics import mean, median
 from typing import Any, NamedTuple
 
-from roamcheck.app.cli.commands.papers.radio_simulation import parse_config, run_experiment
 from roamcheck.simulator.radio.parameters import CONFIGURATIONS
 from roamcheck.simulator.radio.published import MFT_PUBSUB
 
 RESULTS = Path(__file__).parent / "results" / "published_data.json"
 SOURCE = "Ugaitz Amozarrain and Mikel Larrea, github.com/ugaitz/MFTPubSubData"
-SEEDS = {"C2": 5, "C4": 5, "C8": 5, "C16": 3, "C32": 1}  # as in evaluation.json
 SPEEDS = ("2", "10")  # m/s
 # Only the rows of subscribers have a count of PUB.
 COUNTS_QUERY = """
@@ -74,22 +72,8 @@ def published_runs(database: sqlite3.Connection, name: str, speed: str) -> list[
     return list(runs.values())
 
 
-def simulated_run(name: str, speed: str, seed: int) -> list[Counts]:
-    reading = {"return-to": "table"}  # as in the stored evaluation
-    config = parse_config(name, speed, "mft-pubsub", readings="", reading=reading, overrides={})
-    run = run_experiment(config, seed)
-    return [
-        Counts(
-            pub=len(run.deliveries[subscriber]) - rep,
-            rep=rep,
-            sent=run.radio.sent[run.index[subscriber]],
-        )
-        for subscriber, rep in run.replayed.items()
-    ]
-
-
 def summarize(runs: Sequence[Sequence[Counts]]) -> dict[str, Any]:
-    """Return statistics over the subscribers of all runs, and each run's means."""
+    """Return statistics over the subscribers of all runs."""
     nodes = [node for run in runs for node in run]
     return {
         "pub": round(mean(node.pub for node in nodes), 2),
@@ -97,30 +81,24 @@ def summarize(runs: Sequence[Sequence[Counts]]) -> dict[str, Any]:
         "sent": round(mean(node.sent for node in nodes), 2),
         "median_rep": median(node.rep for node in nodes),
         "without_rep": round(mean(node.rep == 0 for node in nodes), 4),
-        "pub_by_run": [round(mean(node.pub for node in run), 2) for run in runs],
-        "rep_by_run": [round(mean(node.rep for node in run), 2) for run in runs],
     }
 
 
-def compare_replays(database: sqlite3.Connection) -> Iterator[dict[str, Any]]:
-    for name, seeds in SEEDS.items():
+def published_replays(database: sqlite3.Connection) -> Iterator[dict[str, Any]]:
+    """Yield each cell's counts of events and frames."""
+    for name in CONFIGURATIONS:
         for speed in SPEEDS:
-            print(f"{name}, {speed} m/s", flush=True)
-            yield {
-                "configuration": name,
-                "speed": speed,
-                "published": summarize(published_runs(database, name, speed)),
-                "simulated": summarize([simulated_run(name, speed, seed) for seed in range(seeds)]),
-            }
+            summary = summarize(published_runs(database, name, speed))
+            yield {"configuration": name, "speed": speed, "published": summary}
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="Compare the simulation with the raw data.")
+    parser = argparse.ArgumentParser(description="Summarize the papers' raw data.")
     parser.add_argument("database", type=Path, help="MFTPubSub.sqlite")
     uri = parser.parse_args().database.resolve().as_uri()
     with closing(sqlite3.connect(f"{uri}?mode=ro", uri=True)) as database:
         medians = ",\n".join(map(json.dumps, published_medians(database)))
-        replays = ",\n".join(map(json.dumps, compare_replays(database)))
+        replays = ",\n".join(map(json.dumps, published_replays(database)))
     text = f'{{"source": "{SOURCE}",\n"medians": [\n{medians}\n],\n"replays": [\n{replays}\n]}}\n'
     RESULTS.write_text(text, encoding="utf-8")
 

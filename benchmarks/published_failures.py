@@ -1,4 +1,4 @@
-"""Look for nine published failures, and print the table of docs/findings/routing.md.
+"""Look for nine published failures, and print the results for docs/findings/others.md.
 
 Each search is a whole command, so its CPU time includes starting Python and shrinking the run.
 """

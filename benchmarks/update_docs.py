@@ -18,7 +18,6 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parent.parent / "tests"))
 
-import libraries
 from doc_parts import (
     accuracy,
     asyncio_tutorial,
@@ -26,7 +25,6 @@ from doc_parts import (
     evaluation,
     limits,
     odds,
-    performance,
     repaired,
     signatures,
     sizes,
@@ -57,19 +55,11 @@ GENERATORS: dict[str, Callable[..., str]] = {
     "speed-table": speed.published_times,
     "speed-rates": speed.published_rates,
     "speed-cases": speed.case_table,
-    "sampling": performance.sampling_table,
-    "sweep-overhead": performance.sweep_overhead_table,
-    "cluster-model": performance.cluster_model_table,
     "evaluation": evaluation.delivery_rate_table,
-    "deliveries": evaluation.overall_rate_table,
-    "equal-links": evaluation.equal_links_table,
     "radio-distance": accuracy.distance_table,
     "radio-fitted": accuracy.fitted_table,
-    "runs": evaluation.tcp_run_table,
-    "families": repaired.family_table,
     "costs": repaired.cost_table,
     "odds": odds.odds_table,
-    "libraries": libraries.release_table,
     "sizes": sizes.size_table,
 }
 

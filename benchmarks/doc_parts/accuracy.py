@@ -1,26 +1,15 @@
 """Tables of the radio simulation's distance from the data that the papers' authors published."""
 
 from collections.abc import Collection, Sequence
-from itertools import product
 from typing import NamedTuple
 
 from roamcheck.app.cli.commands.papers.radio_simulation import published_metrics
-from roamcheck.simulator.radio.parameters import CONFIGURATIONS, RadioParameters
+from roamcheck.simulator.radio.parameters import RadioParameters
 
 from .tables import Record, load_results, table
 
-SMALL = ("C2", "C4", "C8")
-FITTED_SPEEDS = ("2", "10")  # m/s
-OTHER_SPEEDS = ("4", "6", "8")
-Cells = Collection[tuple[str, str]]  # each a configuration and a speed
-FITTED_CELLS = set(product(SMALL, FITTED_SPEEDS))
-HELD_OUT_CELLS = set(product(CONFIGURATIONS, FITTED_SPEEDS + OTHER_SPEEDS)) - FITTED_CELLS
-GROUPS = {
-    "fitted: C2 to C8": FITTED_CELLS,
-    "C2 to C8, other speeds": {cell for cell in HELD_OUT_CELLS if cell[0] in SMALL},
-    "C16": {cell for cell in HELD_OUT_CELLS if cell[0] == "C16"},
-    "C32": {cell for cell in HELD_OUT_CELLS if cell[0] == "C32"},
-}
+# The configurations of each column.
+GROUPS = {"C2 to C8 (fitted)": ("C2", "C4", "C8"), "C16": ("C16",), "C32": ("C32",)}
 
 
 class Measure(NamedTuple):
@@ -41,17 +30,13 @@ FRAMES = Measure("mft-pubsub", "sent", "times")
 AODV_RATE = Measure("aodv", "overall_rate", "points")
 ROWS = {
     "delivery rate, points": RATE,
-    "delivery rate against the published median, points": RATE._replace(statistic="median"),
     "overall delivery rate, points": Measure("mft-pubsub", "overall_rate", "points"),
-    "delay, times": DELAY,
-    "delay against the published median, times": MEDIAN_DELAY,
+    "delay, times": MEDIAN_DELAY,
     "migrations per subscriber, times": MIGRATIONS,
-    "counted events, times": Measure("mft-pubsub", "to_receive", "times"),
     "frames per node, times": FRAMES,
     "hops, difference": HOPS,
     "AODV: overall delivery rate, points": AODV_RATE,
-    # The published means have three decimals, too few for AODV's 2 ms in C2.
-    "AODV: delay against the published median, times": MEDIAN_DELAY._replace(protocol="aodv"),
+    "AODV: delay, times": MEDIAN_DELAY._replace(protocol="aodv"),
     "AODV: frames per node, times": Measure("aodv", "sent", "times"),
 }
 
@@ -91,20 +76,20 @@ def format_distance(value: float, unit: str) -> str:
     return f"{value:+z.0f}" if unit == "points" else f"{value:+z.1f}"
 
 
-def distance_range(measure: Measure, cells: Cells) -> str:
-    """Return the least and the greatest distance in those of the cells that were run."""
+def distance_range(measure: Measure, configurations: Collection[str]) -> str:
+    """Return the least and the greatest distance over these configurations and both speeds."""
     medians = load_results("published_data")["medians"]
     distances = [
         distance(row[measure.key], published_value(measure, row, medians), measure.unit)
         for row in load_results("evaluation")
-        if row["protocol"] == measure.protocol and (row["configuration"], row["speed"]) in cells
+        if row["protocol"] == measure.protocol and row["configuration"] in configurations
     ]
     return " to ".join(format_distance(end(distances), measure.unit) for end in (min, max))
 
 
 def distance_table() -> str:
     rows = [
-        [label, *(distance_range(measure, cells) for cells in GROUPS.values())]
+        [label, *(distance_range(measure, group) for group in GROUPS.values())]
         for label, measure in ROWS.items()
     ]
     return table(["simulated against published", *GROUPS], rows, 1)

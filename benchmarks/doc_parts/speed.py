@@ -1,4 +1,4 @@
-"""Format the results of speed.py for the terminal, docs/performance.md and the README."""
+"""Format the results of speed.py for the terminal and for docs/performance.md."""
 
 from collections.abc import Sequence
 from statistics import median
@@ -27,6 +27,13 @@ TIME_COLUMNS: list[Column] = [
     ("ratio", "spin", "ratio", "{:.2f}×"),
     ("naive", "naive", "cpu", "{:.2f}"),
     ("ratio", "naive", "ratio", "{:.2f}×"),
+]
+PUBLISHED_COLUMNS: list[Column] = [
+    ("roamcheck", "roamcheck", "cpu", "{:.2f}"),
+    ("Spin compile", "spin", "compile", "{:.2f}"),
+    ("Spin search", "spin", "cpu", "{:.2f}"),
+    ("Spin's ratio", "spin", "ratio", "{:.2f}×"),
+    ("naive ratio", "naive", "ratio", "{:.2f}×"),
 ]
 RATE_COLUMNS: list[Column] = [
     ("steps", "roamcheck", "steps", "{:,.0f}"),
@@ -121,7 +128,8 @@ def published_rows() -> Record:
 def published_times() -> str:
     """Return the table of CPU times, and the conditions."""
     rows = published_rows()
-    return f"{tables(rows)[0]}\n\n{method(rows)}"
+    checks = {name: row for name, row in rows.items() if isinstance(CASES[name], Case)}
+    return f"{measurement_table('CPU seconds', checks, PUBLISHED_COLUMNS)}\n\n{method(rows)}"
 
 
 def published_rates() -> str:
@@ -129,25 +137,25 @@ def published_rates() -> str:
     return tables(published_rows())[1]
 
 
-def peak_megabytes(row: Record | None, tool: str) -> str:
-    """Return the tool's peak memory in one case, or a dash if it was not measured."""
-    peak = median_of(row, tool, "megabytes") if row else None
-    return MISSING if peak is None else f"{peak:,.0f}"
+def peak_megabytes(row: Record | None) -> str:
+    """Return roamcheck's peak memory in one case, with Spin's in parentheses if it ran."""
+    if row is None:
+        return MISSING
+    own, spin = (median_of(row, tool, "megabytes") for tool in ("roamcheck", "spin"))
+    return f"{own:,.0f}" if spin is None else f"{own:,.0f} ({spin:,.0f})"
 
 
 def case_table() -> str:
     """Return each case's model, state counts and peak memory."""
     stored = published_rows()
-    tools = ("roamcheck", "spin", "naive")
     rows = []
     for name, case in CASES.items():
-        peaks = [peak_megabytes(stored.get(name), tool) for tool in tools]
+        peak = peak_megabytes(stored.get(name))
         if isinstance(case, Sampling):
-            rows.append([name, f"`{case.model} {case.options}`", MISSING, *peaks])
+            rows.append([name, f"`{case.model} {case.options}`", MISSING, peak])
             continue
         command = " ".join(filter(None, [case.model, case.settings, case.options]))
         explored = median_of(stored[name], "roamcheck", "states") if name in stored else None
         reduced = "" if explored in (None, case.states) else f", reduced to {explored:,.0f}"
-        rows.append([name, f"`{command}`", f"{case.states:,}{reduced}", *peaks])
-    memory = [f"{TOOL_NAMES[tool]}, MB" for tool in tools]
-    return table(["case", "model and parameters", "states", *memory], rows, 2)
+        rows.append([name, f"`{command}`", f"{case.states:,}{reduced}", peak])
+    return table(["case", "model and parameters", "states", "MB"], rows, 2)

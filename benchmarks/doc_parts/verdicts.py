@@ -52,7 +52,7 @@ def verdict_table() -> str:
             return "holds"
         path = f"traces/{protocol}.{prop}.jsonl"
         header = json.loads((ROOT / path).read_text(encoding="utf-8").partition("\n")[0])
-        return f"[{header['length']}](../../{path}) {header['scenario']['name']}"
+        return f"[{header['scenario']['name']}](../../{path})"
 
     rows = [
         [property_label(name), *(cell(protocol, name) for protocol in PROTOCOLS)]

@@ -2,7 +2,7 @@
 
 The router follows the model that Bourke, van Glabbeek and Höfner proved loop-free in Isabelle.
 Unlike there, a request is identified by its origin's sequence number, each packet without a route
-starts a discovery, and a unicast fails in a later step. docs/findings/routing.md has the sources.
+starts a discovery, and a unicast fails in a later step. docs/findings/others.md has the sources.
 
 Even on a `static` network, a discovery can fail or find a detour. A `mobile` one forms a loop
 under each of these values of `reading`:

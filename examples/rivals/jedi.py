@@ -1,7 +1,7 @@
 """Announced hand-overs on a hierarchy of servers, in the style of JEDI. This is not JEDI.
 
 Summaries of JEDI give moveOut and moveIn, subscriptions that are issued again, and a line between
-the two servers. Each rule marked "Ours" fills a gap; docs/findings/rivals.md has the sources.
+the two servers. Each rule marked "Ours" fills a gap; docs/findings/others.md has the sources.
 """
 
 from roamcheck import LATER, pubsub

@@ -1,7 +1,7 @@
 """Hand-overs without notice, in the style of REBECA. This is not REBECA.
 
 Summaries of it give a virtual counterpart that stands in for an absent client, and subscriptions
-that are issued again. Each rule marked "Ours" fills a gap; docs/findings/rivals.md has the sources.
+that are issued again. Each rule marked "Ours" fills a gap; docs/findings/others.md has the sources.
 None of them covers a second move during a relocation, and neither does this model.
 """
 

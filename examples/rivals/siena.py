@@ -1,7 +1,7 @@
 """Proxies on top of plain publish/subscribe, in the style of SIENA's mobility service.
 
 This is not SIENA. Summaries of it give the proxies, move-out and move-in, and flooding to find the
-two brokers. Each rule marked "Ours" fills a gap; docs/findings/rivals.md has the sources.
+two brokers. Each rule marked "Ours" fills a gap; docs/findings/others.md has the sources.
 """
 
 from roamcheck import LATER, pubsub

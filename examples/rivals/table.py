@@ -1,4 +1,4 @@
-"""The rows and columns of the table in docs/findings/rivals.md, which has the command.
+"""The rows and columns of the table in docs/findings/others.md, which has the command.
 
 `--set` tries every combination of its values. A parameter that names whole cases picks only some.
 """

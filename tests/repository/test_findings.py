@@ -1,4 +1,4 @@
-"""Each finding in FINDINGS.md and the appendix has the status, effect and fix that it states.
+"""Each finding in FINDINGS.md and docs/findings/protocols.md has its status, effect and fix.
 
 The counterexamples also execute the lines that their explanations blame.
 """
@@ -33,7 +33,7 @@ from support.findings import (
 
 ROOT = Path(__file__).parents[2]
 FRONT_PAGE = (ROOT / "FINDINGS.md").read_text(encoding="utf-8")
-PROSE = (ROOT / "docs" / "appendix" / "prose.md").read_text(encoding="utf-8")
+SEMANTICS = (ROOT / "docs" / "semantics.md").read_text(encoding="utf-8")
 # The rows of FINDINGS.md, as what becomes of the event and the command.
 HEADLINES = re.findall(r"^\| \d\. .* \| (.*) \| `(.*)` \|$", FRONT_PAGE, re.MULTILINE)
 EFFECT_OF_FATE = {
@@ -161,7 +161,7 @@ every_finding = with_status(WITH_THE_PROSE, AS_PRINTED, UNCLAIMED)
 
 
 def headline(number):
-    """Return the appendix's row that has the command of this row of FINDINGS.md."""
+    """Return the row of protocols.md that has the command of this row of FINDINGS.md."""
     _, command = HEADLINES[number - 1]
     (finding,) = [each for each in FINDINGS if each.command == command]
     return finding
@@ -178,7 +178,7 @@ def test_no_row_escapes_these_tests():
 
 
 @pytest.mark.parametrize("number", [1, 2, 3, 4])
-def test_a_row_of_the_front_page_is_a_row_of_the_appendix_that_the_repair_passes(number, tmp_path):
+def test_a_row_of_the_front_page_is_a_row_of_the_manual_that_the_repair_passes(number, tmp_path):
     fate, command = HEADLINES[number - 1]
     assert headline(number).effect == EFFECT_OF_FATE[fate]
     assert headline(number).status == (WITH_THE_PROSE if number == 4 else AS_PRINTED)
@@ -249,7 +249,8 @@ def test_the_page_on_the_prose_agrees_with_the_kinds_of_the_readings():
         named = re.findall(r"(?m)^\|[^|]*`([\w-]+)=([\w-]+)`", text)
         return {name: APPLICABLE[name].kind(value) for name, value in named}
 
-    supported, unsupported = map(kinds_in, PROSE.split("We found no support"))
+    (section,) = [each for each in SEMANTICS.split("\n## ") if "We found no support" in each]
+    supported, unsupported = map(kinds_in, section.split("We found no support"))
     assert supported.pop("on-return") == Kind.FIX  # as its row says
     assert set(supported.values()) == {Kind.FAIR}
     assert set(unsupported.values()) == {Kind.FIX}
@@ -364,8 +365,8 @@ def test_the_repair_has_no_lead_over_favourable_in_the_rivals_table(case, tmp_pa
 
 
 @pytest.mark.slow
-def test_the_appendix_counts_the_failures_of_all_scenarios_with_two_moves(tmp_path):
-    section = PROSE.partition("\n## All scenarios with two moves\n")[2]
+def test_the_manual_counts_the_failures_of_all_scenarios_with_two_moves(tmp_path):
+    section = SEMANTICS.partition("\n## All scenarios with two moves\n")[2].partition("\n## ")[0]
     (commands,) = re.findall(r"```console\n(.*?)```", section, re.DOTALL)
     script = f'roamcheck() {{ {shlex.quote(sys.executable)} -m roamcheck "$@"; }}\n'
     script += re.sub(r"(?m)^\$ ", "", commands)

@@ -1,4 +1,4 @@
-"""The failures of docs/findings/routing.md are found, and vanish with their causes."""
+"""The failures of docs/findings/others.md are found, and vanish with their causes."""
 
 import copy
 import runpy
@@ -27,7 +27,7 @@ COSTLY = [
 
 
 def test_the_page_has_the_options_of_each_check():
-    page = (EXAMPLES.parent / "docs" / "findings" / "routing.md").read_text(encoding="utf-8")
+    page = (EXAMPLES.parent / "docs" / "findings" / "others.md").read_text(encoding="utf-8")
     for failure in FAILURES.values():
         _, model = failure.model.split("/")
         assert not failure.check or f"| `{model}` | `{failure.check}` |" in page

@@ -13,7 +13,7 @@ from support.commands import roamcheck
 from support.libraries import last_words, require
 
 ROOT = Path(__file__).parents[2]
-PAGE = ROOT / "docs" / "findings" / "libraries.md"
+PAGE = ROOT / "docs" / "findings" / "others.md"
 GMQTT = "gmqtt==0.8.0"
 ZMQTT = "zmqtt==0.2.5"
 AIOMQTT = "aiomqtt==2.5.1"

@@ -4,6 +4,7 @@ import inspect
 import re
 import sqlite3
 from contextlib import closing
+from pathlib import Path
 
 import published_data
 import pytest
@@ -12,6 +13,7 @@ from doc_parts.tables import load_results
 
 from roamcheck.simulator.radio.parameters import RadioParameters
 from roamcheck.simulator.radio.published import AODV, MFT_PUBSUB
+from support.commands import roamcheck
 
 
 def test_findings_list_every_fitted_or_inferred_parameter() -> None:
@@ -20,27 +22,32 @@ def test_findings_list_every_fitted_or_inferred_parameter() -> None:
     assert set(fitted) == accuracy.FITTED.keys()
 
 
-def test_stored_pub_and_rep_counts_come_from_the_runs_of_the_stored_evaluation() -> None:
-    rates = {
-        (row["configuration"], row["speed"]): row["overall_rates"]
-        for row in load_results("evaluation")
-        if row["protocol"] == "mft-pubsub"
-    }
+def test_the_stored_counts_of_pub_and_rep_add_up_to_the_published_deliveries() -> None:
     for cell in load_results("published_data")["replays"]:
-        key = cell["configuration"], cell["speed"]
-        runs = zip(cell["simulated"]["pub_by_run"], cell["simulated"]["rep_by_run"], strict=True)
-        assert [(pub + rep) / 1000 for pub, rep in runs] == pytest.approx(rates[key], abs=1e-4)
         received = MFT_PUBSUB[cell["configuration"], int(cell["speed"])].received
         published = cell["published"]
         assert published["pub"] + published["rep"] == pytest.approx(received, abs=0.1)
+        assert published["sent"] < received or cell["configuration"] not in ("C16", "C32")
 
 
-def test_simulator_still_gives_the_stored_pub_and_rep_counts() -> None:
-    cells = load_results("published_data")["replays"]
-    stored = next(c["simulated"] for c in cells if (c["configuration"], c["speed"]) == ("C4", "2"))
-    summary = published_data.summarize([published_data.simulated_run("C4", "2", seed=0)])
-    assert summary["pub"] == stored["pub_by_run"][0]
-    assert summary["rep"] == stored["rep_by_run"][0] > 0
+@pytest.mark.parametrize(
+    ("results", "protocol"),
+    [
+        ("evaluation", "mft-pubsub"),
+        ("evaluation", "mft-pubsub-r"),
+        ("evaluation", "aodv"),
+        ("evaluation-acks", "mft-pubsub-r"),
+    ],
+)
+def test_simulator_still_gives_a_stored_run(results: str, protocol: str, tmp_path: Path) -> None:
+    cell = {"configuration": "C4", "speed": "2", "protocol": protocol}
+    (stored,) = [row for row in load_results(results) if cell.items() <= row.items()]
+    command = f"simulate C4 --speed 2 --seeds 1 --protocol {protocol}"
+    if results == "evaluation-acks":
+        command += " --set publisher_acks=1 --set replay_acks=1"
+    printed = roamcheck(*command.split(), cwd=tmp_path).stdout
+    _delivered, overall = re.search(r"median +(\S+)% +\S+ +(\S+)%", printed).groups()
+    assert float(overall) == pytest.approx(100 * stored["overall_rates"][0], abs=0.06)
 
 
 def test_published_counts_are_those_of_the_subscribers_of_one_cell() -> None:

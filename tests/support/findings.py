@@ -1,4 +1,4 @@
-"""Read the counterexamples of docs/appendix/findings.md, and run them with roamcheck."""
+"""Read the counterexamples of docs/findings/protocols.md, and run them with roamcheck."""
 
 import re
 from dataclasses import dataclass
@@ -82,7 +82,7 @@ class Finding:
 
 def findings():
     """Yield the rows of the tables. A row in another form is an error, so none is skipped."""
-    page = (ROOT / "docs" / "appendix" / "findings.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "findings" / "protocols.md").read_text(encoding="utf-8")
     section = page.partition("\n## Counterexamples\n")[2].partition("\n## ")[0]
     for part in section.split("\n### ")[1:]:
         status, *lines = part.splitlines()

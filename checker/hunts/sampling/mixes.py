@@ -9,7 +9,7 @@ bugs, so the mixes vary:
 * A bug that needs a fault in the middle of an exchange is found by holding the fault back.
 
 Each digit selects an entry of one of the tables below. The proportions in those tables were tuned
-on `benchmarks/hunts.py`. If a run needs more digits than its mix has, it draws them at random.
+on six hunts for known bugs. If a run needs more digits than its mix has, it draws them at random.
 """
 
 from __future__ import annotations

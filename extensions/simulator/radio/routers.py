@@ -1,6 +1,22 @@
 """Run a router of the ad hoc routing protocol AODV in the radio simulation.
 
 This module supplies the router's timers and broadcasts.
+
+The router, `RfcRouter`, deviates from RFC 3561 as follows:
+
+* Sequence numbers do not roll over, and survive a crash. The number 0 stands for "unknown".
+* A route expires 3 to 6 s after its last use or update. A packet renews only the route to its
+  destination. Invalid routes and request IDs are never deleted.
+* There is no TTL or expanding ring search, so every request floods the network.
+* The rate limit of requests uses fixed one-second windows. The application is not notified when
+  discovery fails.
+* The route to the previous hop is set after a message is handled, not before. It keeps any known
+  sequence number.
+* A reply goes to the neighbour that sent the request. There are no gratuitous replies and no
+  "destination only" flag.
+* There are no precursor lists, so route errors are broadcast, without a rate limit.
+* A route error never lowers a sequence number, and a packet without a route does not raise it
+  again.
 """
 
 from __future__ import annotations

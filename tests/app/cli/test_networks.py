@@ -154,7 +154,6 @@ def test_aodv_has_no_loop_with_only_the_assignment_or_only_the_triangle(params: 
     ("bug", "nodes"),
     [
         ("keeps", "3-5"),
-        # As in docs/findings/radio.md.
         ("raises", "2-32"),
         ("remembers", "2-32"),
     ],

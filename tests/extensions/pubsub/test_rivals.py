@@ -1,4 +1,4 @@
-"""Small cases of examples/rivals/ have the verdicts that docs/findings/rivals.md states."""
+"""Small cases of examples/rivals/ have the verdicts that docs/findings/others.md states."""
 
 import json
 import re
@@ -10,7 +10,7 @@ from support.commands import roamcheck
 
 RIVALS = Path(__file__).parents[3] / "examples" / "rivals"
 EARLY_MOVE = "brokers=2 moves=1 overlap=2 topics=a"
-PAGE = (RIVALS.parents[1] / "docs" / "findings" / "rivals.md").read_text(encoding="utf-8")
+PAGE = (RIVALS.parents[1] / "docs" / "findings" / "others.md").read_text(encoding="utf-8")
 CASES = ("announced", "silent", "overlapping", "migration", "partition")
 PAPERS_ROWS = {
     "phoenix": "Phoenix",

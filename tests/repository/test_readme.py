@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 
 import pytest
+from doc_parts.speed import median_of, published_rows
 
 from support.manual import (
     PAGES,
@@ -18,7 +19,28 @@ from support.manual import (
 
 
 def test_the_readme_is_short():
-    assert len(PAGES["README.md"].split()) <= 1_150
+    assert len(PAGES["README.md"].split()) <= 1_100
+
+
+def test_the_headline_on_the_papers_has_the_counts_of_the_manual():
+    """`test_findings.py` repeats the sweep behind these counts."""
+    section = PAGES["docs/semantics.md"].partition("\n## All scenarios with two moves\n")[2]
+    counts = re.findall(r"(?m)\| (\d+) \|$", section.partition("\n## ")[0])
+    _printed, dropped, stored, prose, resending, repair = counts
+    assert f"{dropped} can drop an event, and {stored} more can leave" in PAGES["README.md"]
+    assert f"prose instead, {prose} fail, or {resending} if" in PAGES["README.md"]
+    assert repair == "0"
+
+
+def test_the_headline_on_speed_has_the_stored_measurements():
+    rows = [row for row in published_rows().values() if "spin" in row["runs"]]
+    ratios = [median_of(row, "spin", "ratio") for row in rows]
+    wins = sum(ratio > 1 for ratio in ratios)
+    losses = sum(median_of(row, "spin", "cpu") < median_of(row, "roamcheck", "cpu") for row in rows)
+    for page in (PAGES["README.md"], PAGES["docs/performance.md"]):
+        assert f" on {wins} of {len(rows)} models" in page
+        assert f"search alone is faster on {losses} of the {len(rows)}" in page
+    assert f"from {min(ratios):.2f}× to {max(ratios):.0f}×" in PAGES["docs/performance.md"]
 
 
 def test_the_readme_has_the_command_of_the_demo():
@@ -37,7 +59,7 @@ def test_the_readme_quotes_its_checks_its_test_and_its_replay(tmp_path):
     printed = run_in_shell(demo, tmp_path).stdout
     assert printed.split("\nFAILED")[-1].split() == excerpt.split("\nFAILED")[-1].split()
     kinds = [command.split()[1] for command, _ in others]
-    assert kinds == ["check", "prove", "-q", "replay", "check"]
+    assert kinds == ["check", "prove", "-q", "replay"]
     for command, excerpt in others:
         if " prove " not in command:
             assert_prints(command, excerpt, tmp_path)

@@ -6,7 +6,7 @@ can inject three common implementation bugs.
 
 Hello messages, local repair and gratuitous replies are omitted. A route error goes to all
 neighbours, since no precursor lists are kept. `aodv_rfc.RfcRouter` adds routes to previous hops and
-a rate limit. docs/findings/radio.md lists the remaining deviations from the RFC.
+a rate limit. `simulator/radio/routers.py` lists the remaining deviations from the RFC.
 """
 
 from __future__ import annotations

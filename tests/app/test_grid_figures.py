@@ -185,6 +185,12 @@ def test_failures_count_the_runs_that_made_each_move(tmp_path):
     assert any("world real" in note for note in exhibit.notes)
 
 
+def test_the_caption_gives_the_only_rate_beside_several_bursts(tmp_path):
+    options = "--protocol=mft-pubsub-r --brokers=2 --moves=1 --events=1 --seeds=1"
+    record, _ = swept(tmp_path, f"{options} --loss=30% --loss=burst=off,4")
+    assert "30% silent loss" in grid_figures.delivery_exhibit(DeliverySummary(record)).caption
+
+
 def test_a_panel_gives_its_loss_with_a_unit():
     points = [point(50, brokers=size, loss=rate) for size in "345" for rate in ("0", "5")]
     assert [axes.get_title() for axes in curves.plot_points(points).axes] == ["0% loss", "5% loss"]

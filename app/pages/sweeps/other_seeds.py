@@ -33,7 +33,8 @@ class OtherSeeds:
         rows = [row for row in self.findings if self.is_other_example(row, cause)]
         if cause["suspected"] or not rows:
             return "", ""
-        links, listings = [], []
+        links = []
+        listings = []
         for row in rows[:MAX_LISTED]:
             violation = row["traces"][0]
             name = escape(self.name(row))

@@ -6,12 +6,6 @@ import pytest
 
 from support.sources import FOLDERS, source_files
 
-# These imitate the runtime of an old trace, and so must stay where they act.
-IMITATIONS = {
-    "programs/plugin.py",
-    "programs/runtime/fidelity.py",
-    "pubsub/hooks.py",
-}
 RELEASE = re.compile(
     r"(?<![\d.])0\.\d{1,2}\.\d(?![\d.]*\d)"  # 0.15.0, but no IP address
     r"|\b(releases?|versions?|roamcheck)( (up to|before|since|from|until))? 0\.\d"
@@ -35,8 +29,7 @@ def test_no_release_is_named_outside_the_package_of_stored_formats():
         if not name.startswith("checker/stored/")
         and (numbers := mentions(path.read_text(encoding="utf-8")))
     }
-    assert {name: found[name] for name in found.keys() - IMITATIONS} == {}
-    assert found.keys() >= IMITATIONS
+    assert found == {}
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,6 @@
 import asyncio
 import json
 import re
-import sys
 import zlib
 from random import Random
 from types import SimpleNamespace
@@ -296,11 +295,11 @@ def test_an_invalid_connect_is_not_mqtt(rest):
     assert all(text.startswith("b'") for text in texts(*writes))
 
 
-def test_a_missing_parser_leaves_bytes(monkeypatch):
-    monkeypatch.setitem(sys.modules, "wsproto.extensions", None)
+def test_an_unusable_parser_leaves_bytes(monkeypatch):
+    monkeypatch.setattr("roamcheck.programs.wording.protocols.websocket.FrameDecoder", None)
     writes = UPGRADE, Reply(SWITCH % b""), Reply(b"\x81\2hi")
     assert texts(*writes)[::2] == ["GET /ws [Upgrade: websocket]", r"b'\x81\x02hi'"]
-    monkeypatch.setitem(sys.modules, "h11", None)
+    monkeypatch.setattr("roamcheck.programs.wording.protocols.http.h11", None)
     assert texts(GET) == [repr(GET)]
 
 

@@ -122,5 +122,6 @@ def test_a_sweep_stores_all_that_the_comparison_needs(tmp_path):
     assert "go back to their sender later" in text
     for name in ("drawn.html", "listed.html"):
         page = (tmp_path / name).read_text()
-        assert page.count('<div class="topology">') == len(summary["causes"])
+        other_seeds = page.count('<div id="seed-')
+        assert page.count('<div class="topology">') == len(summary["causes"]) + other_seeds
         assert page.index("<h2>What broke") < page.index("<h2>Costs")

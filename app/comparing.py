@@ -47,6 +47,7 @@ def run_comparison(question: Compare, on_progress: Callable[[str], None]) -> Com
         seeds=range(question.seed, question.seed + question.seeds),
         brokers=question.brokers,
         readings=question.readings,
+        reading=question.reading or {},
         scenarios=[os.fspath(each) for each in targets if each != "none"],
     )
     master = question.master if question.on_spark else NO_SPARK

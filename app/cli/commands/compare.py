@@ -16,6 +16,7 @@ import click
 from roamcheck.app.cli.options.common import debug_option
 from roamcheck.app.cli.options.flags import QuestionCommand, ask
 from roamcheck.app.cli.terminal import report
+from roamcheck.app.cli.terminal.next_steps import given_words
 from roamcheck.app.comparing import run_comparison
 from roamcheck.checker.questions.comparisons import Compare
 from roamcheck.checker.support.facts import Fact
@@ -136,7 +137,7 @@ def next_commands(result: Comparison, question: Compare) -> Iterator[Command]:
     for change in (*result.broken, *result.unpromised, *result.fixed)[:1]:
         yield Command.of(*change.replay)
     if result.undecided and not result.unfinished:
-        readings = ("--readings", question.readings) if question.readings else ()
+        readings = given_words("readings", "reading")
         words = "check", result.undecided[0], "--protocol", str(question.target), *readings
         yield Command.of(*words, purpose="to search an undecided scenario further")
 

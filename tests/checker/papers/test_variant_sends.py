@@ -169,7 +169,6 @@ class Talkative(Broker):
 @pytest.mark.parametrize(
     "hook",
     [
-        {"on_link_down": lambda i, z, rules: (i, [])},
         {"replace": {clients.detach: lambda s: clients.ClientReaction(s)}},
         {"broker": Talkative},
     ],

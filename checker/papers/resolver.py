@@ -6,7 +6,7 @@ means the same everywhere.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from roamcheck.checker.stored import removed_mechanisms
@@ -21,7 +21,7 @@ from roamcheck.spec.readings import (
     require_applicable,
 )
 
-lazy from .variants.parameters import with_offered
+lazy from .variants.parameters import offered, with_offered
 lazy from .variants.variant import ProtocolChoice, Variant, split
 
 
@@ -88,3 +88,18 @@ def resolve_protocol(
     except ValueError as error:
         raise UsageError(str(error)) from None
     return replace(resolved, readings=values)
+
+
+def resolve_each(
+    protocols: Sequence[ProtocolChoice], params: Mapping[str, object]
+) -> list[ResolvedProtocol]:
+    """Return the protocols, each with those of `params` that it has. Raises RoamcheckError."""
+    offers = [offered(each) if params else () for each in protocols]
+    # A parameter that no protocol has is passed on, so that `resolve_protocol` refuses it.
+    unknown = params.keys() - {name for names in offers for name in names}
+    return [
+        resolve_protocol(
+            protocol, {key: params[key] for key in params if key in {*names, *unknown}}
+        )
+        for protocol, names in zip(protocols, offers, strict=True)
+    ]

@@ -16,6 +16,7 @@ from roamcheck.checker.core.networks.loading import locate
 from roamcheck.checker.core.system import System
 from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.hunts.networks.search import GraphResult
+from roamcheck.checker.loader import is_variant
 from roamcheck.checker.papers.variants.variant import Variant
 from roamcheck.checker.support.output import HandlerOutput
 from roamcheck.checker.support.text import shell_command
@@ -32,6 +33,8 @@ def is_model(target: str) -> bool:
     """
     if not FILE_TARGET.fullmatch(target):
         return takes_params(target)
+    if is_variant(target):
+        return False
     project, file, name = locate(target)
     with model_errors(file), HandlerOutput().diverted():  # hide prints; a later import shows them
         module = project.import_model()

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, fields
 
 import pyarrow as pa
 
@@ -45,9 +45,10 @@ class Evaluation:
 
     params: Mapping[str, str]
     reading: Mapping[str, str]
-    # The user's modified protocols, by file. Each is loaded once, so that an edit during the
+    # The protocols by name or file. Each variant is loaded once, so that an edit during the
     # evaluation has no effect, and Spark executors do not need the file.
-    variants: dict[str, Variant] = field(default_factory=dict)
+    protocols: Mapping[str, str | Variant]
+    radio_params: Mapping[str, str]  # the `params` that belong to no variant
 
     def config_at(self, combination: Combination) -> ExperimentConfig:
         """Return the configuration of one combination. Raises UsageError.
@@ -57,17 +58,14 @@ class Evaluation:
         """
         protocol, _, readings = combination["protocol"].partition(" ")
         overrides = {} if protocol == "aodv" else self.reading
-        config = parse_config(
+        return parse_config(
             combination["configuration"],
             speed=combination["speed"],
-            protocol=self.variants.get(protocol, protocol),
+            protocol=self.protocols[protocol],
             readings=readings,
             reading=overrides,
-            overrides=self.params,
+            overrides=self.radio_params,
         )
-        if config.variant is not None:
-            self.variants[protocol] = config.variant
-        return config
 
     def key_of(self, combination: Combination) -> str:
         """Return the key that identifies a run's job.

@@ -26,11 +26,11 @@ from roamcheck.checker.papers.proofs.prover import (
     UNKNOWN,
     VIOLATED,
     Prover,
-    select_readings,
 )
 from roamcheck.checker.papers.proofs.symbolic import Oracle, SymbolicInt, concrete, paths
 from roamcheck.checker.papers.proofs.universe import B1, B2, B3, LocalStep, Universe
 from roamcheck.checker.papers.proofs.witness import Witness, find_witnesses
+from roamcheck.checker.papers.resolver import resolve_protocol
 from roamcheck.checker.papers.solver import Undecided
 from roamcheck.model.interface import Disabled, StepContext, fire
 from roamcheck.model.papers.properties import predicates
@@ -206,7 +206,9 @@ def test_induction_proof_covers_every_action_of_the_model():
 def test_well_formedness_invariant_is_proved_for_simple_routing():
     proofs = {
         p.property: p
-        for p in Prover().prove("simple-routing", *select_readings("printed", {}, "simple-routing"))
+        for p in Prover().prove(
+            "simple-routing", resolve_protocol("simple-routing").readings, "printed"
+        )
     }
     assert proofs[WELL_FORMED].verdict == PROVED
     assert proofs[WELL_FORMED].paths > 1000
@@ -296,7 +298,7 @@ def test_prover_finds_a_reachable_violation_in_a_mutant(name, mutant):
 
 def test_proof_that_times_out_is_unknown_and_never_proved():
     (proof,) = Prover(deadline=0.0).prove(
-        "modular", *select_readings("printed", {}, "modular"), [WELL_FORMED]
+        "modular", resolve_protocol("modular").readings, "printed", [WELL_FORMED]
     )
     assert proof.verdict == UNKNOWN
     assert proof.reason == "out of time"
@@ -309,7 +311,7 @@ def test_proof_timeout_keeps_the_counterexamples_found_so_far(monkeypatch):
 
     monkeypatch.setattr(prover, "induct", cut_short)
     (proof,) = Prover().prove(
-        "modular-2016", *select_readings("printed", {}, "modular-2016"), [ONE_NEXT_HOP]
+        "modular-2016", resolve_protocol("modular-2016").readings, "printed", [ONE_NEXT_HOP]
     )
     assert proof.verdict == NOT_INDUCTIVE
     assert proof.reason == "out of time"
@@ -443,7 +445,9 @@ def shared_prover():
     ],
 )
 def test_every_applicable_property_is_proved_or_violated(protocol, readings, shared_prover):
-    for proof in shared_prover.prove(protocol, *select_readings(readings, {}, protocol)):
+    for proof in shared_prover.prove(
+        protocol, resolve_protocol(protocol, readings=readings).readings, readings
+    ):
         expected = (
             "not-applicable"
             if proof.paths == 0 and proof.unbounded is None

@@ -16,9 +16,10 @@ import pytest
 from roamcheck.app import api
 from roamcheck.checker.core.system import System
 from roamcheck.checker.papers.config import make_config
+from roamcheck.checker.papers.resolver import resolve_protocol
 from roamcheck.checker.papers.scenario_files import load_scenario
 from roamcheck.checker.papers.variants.parameters import is_variant_file
-from roamcheck.checker.papers.variants.variant import Variant, load_variant
+from roamcheck.checker.papers.variants.variant import Variant
 from roamcheck.checker.support.windows import relative_path
 from roamcheck.model.papers.scenario import Expectation, Expected, Scenario
 from roamcheck.model.papers.scenario.tables import choices_hint
@@ -46,7 +47,7 @@ class ScenarioFile(pytest.File):
         """
         protocol: str | Variant | None = expectation.protocol
         if is_variant_file(protocol):
-            protocol = load_variant(relative_path(self.path.parent / str(protocol)))
+            protocol = resolve_protocol(relative_path(self.path.parent / str(protocol))).choice
         readings = expectation.readings
         config = make_config(scenario, protocol=protocol, readings=readings)
         if (why := config.why_not_applicable()) is not None:

@@ -18,7 +18,6 @@ import pytest
 from roamcheck.checker.core.networks.loading import split_target
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.core.system import System
-from roamcheck.checker.support.text import as_typed
 from roamcheck.checker.support.windows import program_command
 
 from .engines import suite_defaults
@@ -51,12 +50,14 @@ def replay_command(item: pytest.Item, system: System, path: Path) -> str:
         return program_command(pytest_words(item, path))
     folders = [*map(str, item.config.getini("pythonpath"))] if options else []
     for index in range(1, len(options), 2):
+        if options[index - 1] == "--set":
+            continue
         file, _ = split_target(options[index])
         if os.path.isfile(file):
             options[index] = os.path.abspath(file) + options[index].removeprefix(file)
         elif isinstance(system, NetworkSystem) and system.project is not None:  # a module's name
             folders += system.project.roots
-    words = [*program("roamcheck"), "replay", str(path), *as_typed(options), "--open"]
+    words = [*program("roamcheck"), "replay", str(path), *options, "--open"]
     if not folders:
         return program_command(words)
     folders += filter(None, [os.environ.get("PYTHONPATH")])

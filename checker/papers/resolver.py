@@ -21,7 +21,7 @@ from roamcheck.spec.readings import (
     require_applicable,
 )
 
-lazy from .variants.parameters import offered, with_offered
+lazy from .variants.parameters import offered, require_offered
 lazy from .variants.variant import ProtocolChoice, Variant, split
 
 
@@ -59,10 +59,8 @@ def resolve_protocol(
     parsed, and any other value is passed as it is. `readings` names a set of readings, which
     replaces `scenario_readings`, and `reading` overrides single values.
     """
-    if params:
-        [protocol] = with_offered([protocol], [params])
-    is_bundled = isinstance(protocol, str) and protocol in KNOWN_PROTOCOLS
-    base, variant = (str(protocol), None) if is_bundled else split(protocol)
+    is_bundled = isinstance(protocol, str) and protocol in KNOWN_PROTOCOLS and not params
+    base, variant = (str(protocol), None) if is_bundled else split(protocol, params or {})
     if not isinstance(reading or {}, Mapping):
         raise UsageError(
             f"reading takes {{name: value}}, got {reading!r}; a named set goes into readings"
@@ -91,15 +89,18 @@ def resolve_protocol(
 
 
 def resolve_each(
-    protocols: Sequence[ProtocolChoice], params: Mapping[str, object]
+    protocols: Sequence[ProtocolChoice], *grid: Mapping[str, object]
 ) -> list[ResolvedProtocol]:
-    """Return the protocols, each with those of `params` that it has. Raises RoamcheckError."""
-    offers = [offered(each) if params else () for each in protocols]
-    # A parameter that no protocol has is passed on, so that `resolve_protocol` refuses it.
-    unknown = params.keys() - {name for names in offers for name in names}
-    return [
-        resolve_protocol(
-            protocol, {key: params[key] for key in params if key in {*names, *unknown}}
-        )
-        for protocol, names in zip(protocols, offers, strict=True)
-    ]
+    """Return each protocol with each set of values in `grid`, as far as it has those parameters.
+
+    So a protocol without any is returned once, as a baseline. Raises UsageError for a parameter
+    that no protocol has.
+    """
+    known = [offered(each) if any(grid) else [] for each in protocols]
+    require_offered(grid[0], [name for names in known for name in names])
+    resolved = []
+    for protocol, names in zip(protocols, known, strict=True):
+        points = ({key: point[key] for key in point if key in names} for point in grid)
+        distinct = {repr(point): point for point in points}  # 1 and True are equal, but differ
+        resolved += [resolve_protocol(protocol, point) for point in distinct.values()]
+    return resolved

@@ -17,7 +17,6 @@ GLUE = "\U0010fffd"  # a private character, one column wide, at which no line is
 ITEM = "  - "  # begins a line of a list
 # Control characters, line separators, bidirectional overrides, and what UTF-8 or XML cannot hold.
 CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufffe\uffff]")
-WITH_VALUES = r"(.*\.py(?::\w+)?)[:,](\w+=[\w.,=-]+)"
 
 
 def escape_controls(text: str, keep: str = "") -> str:
@@ -103,22 +102,12 @@ def wrap_words(text: str, width: int, indent: str = "") -> list[str]:
     return [line.replace(GLUE, " ") for line in lines] or [""]
 
 
-def as_typed(words: Iterable[object]) -> list[str]:
-    """Return a command's words with `--set` for the values that travel in a variant's file name."""
-    parts: list[str] = []
-    for word in map(str, words):
-        found = parts[-1:] == ["--protocol"] and re.fullmatch(WITH_VALUES, word)
-        parts.append(found[1] if found else word)
-        parts += (w for pair in found[2].split(",") for w in ("--set", pair)) if found else ()
-    return parts
-
-
 def shell_command(*words: object) -> str:
     """Return a command, or a part of one, that the shell splits into exactly these words.
 
     A secret is written as a variable, which the shell expands.
     """
-    texts = map(masked, as_typed(words))
+    texts = (masked(str(word)) for word in words)
     if os.name == "nt":
         return " ".join(map(powershell_word, texts))
     return " ".join(map(_posix_word, texts))

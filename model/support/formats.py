@@ -1,4 +1,4 @@
-"""The markers, such as "roamcheck-trace/5", that give the format and version of each stored file.
+"""The markers, such as "roamcheck-trace/6", that give the format and version of each stored file.
 
 Adding a key or a column keeps a format's version. Any other change needs a new version and a
 migration; see docs/formats.md, whose table is generated from the comments beside the markers.
@@ -9,11 +9,11 @@ from __future__ import annotations
 from typing import Final
 
 SCENARIO: Final = "roamcheck-scenario/5"  # a scenario
-TRACE: Final = "roamcheck-trace/5"  # a scenario's trace
+TRACE: Final = "roamcheck-trace/6"  # a scenario's trace
 NETWORK_TRACE: Final = "roamcheck-network-trace/6"  # a network's trace
 LOG: Final = "roamcheck-log/4"  # a node's log
 NETWORK: Final = "roamcheck-network/1"  # the parameters of logs
-SWEEP: Final = "roamcheck-sweep/13"  # a sweep or evaluation
+SWEEP: Final = "roamcheck-sweep/14"  # a sweep or evaluation
 OUTCOMES: Final = "roamcheck-outcomes/2"  # the results of one job of `sweep --deviations`
 COMPARISON: Final = "roamcheck-comparison/2"  # a comparison
 GRID: Final = "roamcheck-grid/1"  # an old grid, which is only read

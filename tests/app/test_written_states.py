@@ -133,7 +133,7 @@ def test_a_counterexample_shows_what_was_written_and_replays(tmp_path):
     assert "b1.directions: {s1: b2} → {s1: (lost)}" in trace.text()
     assert "given state" in str(result)
     trace.save(path := tmp_path / "t.jsonl")
-    assert json.loads(path.read_text("utf-8").splitlines()[0])["format"] == "roamcheck-trace/5"
+    assert json.loads(path.read_text("utf-8").splitlines()[0])["format"] == "roamcheck-trace/6"
     assert replay(path).states == replay(path, corrupt()).states == trace.states
     with pytest.raises(UsageError, match="starts from a given state"):
         replay(path, load(ROAM, **REPAIR), steps_only=True)

@@ -31,9 +31,9 @@ lazy from .limit_advice import network_hunt, variant_hunt
 def further_checks(question: Check | Deviations, result: Result) -> Iterator[Command]:
     """Yield a command that covers more than this check has, if one is known."""
     stats = result.stats
-    variant = result.system.trace_files.required_protocol
-    if result.ok and variant:
-        words = ["hunt", "--protocol", variant, "--regressions"]
+    files = result.system.trace_files
+    if result.ok and files.required_protocol:
+        words = ["hunt", *files.replay_options(), "--regressions"]
         words += given_words("readings", "reading", "radio", "losses")
         if question.world:  # a hunt takes only one world; for `--world both`, use the real one
             words += ["--world", result.system.world]
@@ -57,8 +57,8 @@ def with_bursts(
         return ending
     is_hunt = isinstance(question, AnyHunt)
     command = None
-    if variant := result.system.trace_files.required_protocol:
-        command = variant_hunt(variant, result, is_hunt)
+    if result.system.trace_files.required_protocol:
+        command = variant_hunt(result, is_hunt)
     elif isinstance(question, GraphHunt):
         command = network_hunt(question, result, is_hunt)
     elif isinstance(question, Check | Deviations | GraphScopes):

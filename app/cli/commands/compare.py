@@ -22,6 +22,7 @@ from roamcheck.checker.questions.comparisons import Compare
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.sweeps.comparison.result import Change, Comparison
 from roamcheck.checker.verdicts.ending import Command, Ending, Word
+lazy from roamcheck.checker.papers.variants.variant import Variant
 
 NAME_WIDTH = 12  # the longest protocol name that lets the table fit 80 columns
 ROW_WIDTH = 66  # the columns left for a row's text, beside its label
@@ -138,7 +139,9 @@ def next_commands(result: Comparison, question: Compare) -> Iterator[Command]:
         yield Command.of(*change.replay)
     if result.undecided and not result.unfinished:
         readings = given_words("readings", "reading")
-        words = "check", result.undecided[0], "--protocol", str(question.target), *readings
+        target = question.target
+        protocol = target.options() if isinstance(target, Variant) else ["--protocol", target]
+        words = "check", result.undecided[0], *protocol, *readings
         yield Command.of(*words, purpose="to search an undecided scenario further")
 
 

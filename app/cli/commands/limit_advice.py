@@ -30,11 +30,12 @@ PURPOSE = "to go past the limit"
 LIBRARY_BOUNDS = ("events", "moves")
 
 
-def variant_hunt(variant: str, result: Result, is_hunt: bool) -> Command | None:
+def variant_hunt(result: Result, is_hunt: bool) -> Command | None:
     """Return a hunt with bursts for the modified protocol, or None if this run was one."""
     if is_hunt and not given_words("moves"):
         return None
-    words = ["hunt", "--protocol", variant, *given_words("readings", "reading", "radio", "losses")]
+    words = ["hunt", *result.system.trace_files.replay_options()]
+    words += given_words("readings", "reading", "radio", "losses")
     if is_hunt:
         words += given_words("brokers", "subscribers", "kinds", "properties")
     if not is_hunt or given_words("regressions"):

@@ -11,11 +11,22 @@ from enum import Enum
 from typing import Any, NamedTuple
 
 from roamcheck.checker.support.text import shell_command
+from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.inspection import signature_of
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .annotations import SEQUENCES, Annotation, MisfitError, choices_of, is_same_kind
-from .factories import GRAPH, ParamText, convert, expected_types, function_of, param_texts
+from .factories import (
+    BOOLEANS,
+    GRAPH,
+    ParamText,
+    StoredText,
+    convert,
+    expected_types,
+    function_of,
+    param_texts,
+    parse_literal,
+)
 
 
 class Argument(NamedTuple):
@@ -86,6 +97,22 @@ def argument(name: str, factory: Any, key: str, given: object) -> Argument:
         remedy = f"annotate {key} as {type(value).__name__}, and make the object in {name}"
     warning = f"parameter {key} gets the {type(value).__name__} {value!r}, {problem}; {remedy}"
     return Argument(value, warning=CodedWarning(Code.MISTYPED_PARAMETER, warning, key))
+
+
+def value_text(name: str, value: object) -> str:
+    """Return the value as `--set` takes it, and a trace stores it. Raises UsageError."""
+    # A string needs no quotes unless it would be read back as a boolean or another literal.
+    if type(value) is str and value.lower() not in BOOLEANS and parse_literal(value) == value:
+        return StoredText(value)
+    if isinstance(value, Enum):  # the parameter's annotation turns the name back into the member
+        return value.name
+    text = param_texts({name: value})[name]
+    if text.startswith("<object "):
+        raise UsageError(
+            f"parameter {name} must be a Python literal, got {value!r}; pass a name, and"
+            " look the object up in your function"
+        )
+    return text
 
 
 def has_named_nodes(graph: object) -> bool:

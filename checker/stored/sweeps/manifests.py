@@ -7,6 +7,7 @@ from copy import deepcopy
 from typing import Any
 
 from roamcheck.checker.counterexamples.wording.closing import LABEL_WIDTH
+from roamcheck.checker.stored.variant_files import split_values
 from roamcheck.checker.stored.wording import current_heading
 from roamcheck.checker.support.facts import phrases_of
 from roamcheck.checker.support.text import ITEM
@@ -37,6 +38,9 @@ def upgraded_manifest(stored: Record, job_key: Callable[..., str]) -> Record:
     manifest = {"kind": "scenarios", **deepcopy(stored), "format": formats.SWEEP}
     kind = manifest["kind"]
     asked = manifest["asked"]
+    if version == 13 and kind == "scenarios":
+        files = (split_values(str(name))[0] for name in asked.get("protocols", ()))
+        asked["protocols"] = [*dict.fromkeys(files)]
     if kind not in ("hunt", "closure", "delivery"):
         return manifest
     for entry in asked["configurations"]:

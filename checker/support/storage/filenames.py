@@ -64,8 +64,10 @@ class TraceFiles:
     required_target: str | None
     encode: Callable[[Any], str]  # returns the contents of the file for a `Trace`
     required_protocol: str | None = None  # the file of a protocol variant, if `replay` needs one
+    required_values: tuple[str, ...] = ()  # the `--set` options of that variant, as words
 
     def replay_options(self) -> list[str]:
         """Return what `replay` must be given; nothing if the files are self-contained."""
         required = {"--model": self.required_target, "--protocol": self.required_protocol}
-        return [word for flag, value in required.items() if value for word in (flag, value)]
+        words = [word for flag, value in required.items() if value for word in (flag, value)]
+        return [*words, *self.required_values]

@@ -4,17 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence, Set
-from enum import Enum
 from itertools import islice, product
 from math import prod
 from typing import Any
 
-from roamcheck.checker.core.loading.factories import (
-    BOOLEANS,
-    StoredText,
-    param_texts,
-    parse_literal,
-)
+from roamcheck.checker.core.loading.arguments import value_text
 from roamcheck.nodes.errors import UsageError
 
 RANGE = re.compile(r"\s*([-+]?\d+(?:_\d+)*)\s*\.\.\s*([-+]?\d+(?:_\d+)*)\s*")
@@ -38,7 +32,7 @@ def expand_values(params: Mapping[str, object]) -> list[Combination]:
     )
 
 
-def combine(params: Mapping[str, Sequence[str]]) -> list[Combination]:
+def combine[T](params: Mapping[str, Sequence[T]]) -> list[dict[str, T]]:
     """Return the Cartesian product of the values. Raises UsageError if it is too large."""
     axes = params.values()
     if (size := prod(map(len, axes))) > MAX_COMBINATIONS:
@@ -100,19 +94,3 @@ def as_axis(name: str, values: Any) -> list[Any]:
 def from_numpy(value: Any) -> Any:
     """Return a NumPy or pandas value as a Python value, and any other unchanged."""
     return value.tolist() if hasattr(type(value), "tolist") else value
-
-
-def value_text(name: str, value: object) -> str:
-    """Return the value as `--set` takes it, so that a job's trace can be replayed."""
-    # A string needs no quotes unless it would be read back as a boolean or another literal.
-    if type(value) is str and value.lower() not in BOOLEANS and parse_literal(value) == value:
-        return StoredText(value)
-    if isinstance(value, Enum):  # the parameter's annotation turns the name back into the member
-        return value.name
-    text = param_texts({name: value})[name]
-    if text.startswith("<object "):
-        raise UsageError(
-            f"parameter {name} must be a Python literal, got {value!r}; sweep over names, and"
-            " look the object up in the model's function"
-        )
-    return text

@@ -370,7 +370,7 @@ def test_a_trace_has_the_new_messages_and_fields(tmp_path):
     assert run("check", path, "--protocol", "pings.py", cwd=tmp_path).returncode == 1
     (trace,) = tmp_path.glob("*/*.unpinged.jsonl")
     header, *steps = map(json.loads, trace.read_text().splitlines())
-    assert header["format"] == "roamcheck-trace/5"
+    assert header["format"] == "roamcheck-trace/6"
     assert steps[-1]["message"] == {"kind": "PING", "fields": {"t": 1}}
     done = run("replay", trace, "--protocol", "pings.py", cwd=tmp_path)
     assert done.returncode == 0

@@ -248,8 +248,8 @@ def parse_error(text: str, where: str = "t.jsonl") -> str:
     [
         (
             1,
-            lambda d: d.update(format="roamcheck-trace/6"),
-            "written by a newer version of roamcheck (format roamcheck-trace/6;",
+            lambda d: d.update(format="roamcheck-trace/7"),
+            "written by a newer version of roamcheck (format roamcheck-trace/7;",
         ),
         (1, lambda d: d.pop("format"), "format: missing; this version reads"),
         (1, lambda d: d.update(colour="red"), 'colour = "red": unknown key; keys are'),

@@ -185,5 +185,5 @@ def test_a_trace_from_before_the_ledger_still_replays(away, tmp_path, monkeypatc
         patch.setattr(LinkedVariant, "supervised", lambda self, acts: acts)
         check(away, protocol=protocol).traces["delivered"].save(files[0])
     check(away, protocol=protocol).traces["delivered"].save(files[1])
-    files[0].write_text(files[0].read_text().replace("roamcheck-trace/5", "roamcheck-trace/1"))
+    files[0].write_text(files[0].read_text().replace("roamcheck-trace/6", "roamcheck-trace/1"))
     assert [roamcheck.replay(f, protocol=protocol).property for f in files] == ["delivered"] * 2

@@ -2,6 +2,7 @@
 
 import csv
 import json
+import math
 import re
 import shlex
 from pathlib import Path
@@ -9,7 +10,7 @@ from pathlib import Path
 import pyarrow.parquet as pq
 import pytest
 
-from roamcheck import check
+from roamcheck import check, load, replay
 from support.commands import roamcheck
 
 SOURCE = """
@@ -31,6 +32,12 @@ def protocol(slots: int = 9, sizes=(1, 2)):
         return i.with_queue(s, i.queue(s)[:slots])
 
     return variant("mft-pubsub-r", replace={alg2.retain: retain})
+
+def tagged(tag=None, cap: int = float("inf")):
+    return protocol(slots=0)
+
+def lazy():
+    return variant("mft-pubsub-r", timers={"expiry": Timer(waiting, expire)}, gives_up=True)
 
 def expiring(ttl=None):
     def is_empty(b1):
@@ -80,11 +87,81 @@ def test_a_failure_replays_with_and_without_its_printed_values(command):
 
 @pytest.mark.parametrize(
     ("value", "reason"),
-    [("slot=1", "choose from"), ("slots=x", "must be a number"), ("slots=1,2", "one number")],
+    [
+        ("slot=1", "choose from"),
+        ("slots=x", "must be a number"),
+        ("slots=1,2", "does not fit"),
+        ("unexcused=yes", "must be true or false"),
+        ("unexcused=all", "must be true or false"),
+    ],
 )
 def test_a_wrong_value_is_refused(value, reason):
     done = roamcheck("check", SCENARIO, "--protocol=mine.py", f"--set={value}")
     assert (done.returncode, reason in done.stderr) == (2, True), done.stderr
+
+
+def test_load_takes_the_values():
+    assert check(load(SCENARIO, protocol="mine.py", params={"slots": 0}))["delivered"].failed
+
+
+@pytest.mark.parametrize(
+    "value",
+    [2, "2", None, "None", True, "true", math.inf, -math.inf, "inf", "a b", (1, "2")],
+    ids=repr,
+)
+def test_a_value_keeps_its_type_in_a_trace_and_in_a_printed_command(value):
+    Path("mine.py").write_text(
+        SOURCE.replace(
+            "    return protocol(slots=0)",
+            f"""\
+    assert repr(tag) == {repr(value)!r}
+    return protocol(slots=0)""",
+        )
+    )
+    result = check(SCENARIO, protocol="mine.py:tagged", params={"tag": value}, first=True)
+    [trace, *_] = result.traces.values()
+    trace.save("trace.jsonl")
+    header = json.loads(Path("trace.jsonl").read_text().splitlines()[0])
+    assert header["variant"]["file"] == "mine.py:tagged"
+    assert replay("trace.jsonl", protocol="mine.py:tagged").warnings == ()
+    done = roamcheck("replay", "trace.jsonl", *result.system.trace_files.replay_options())
+    assert (done.returncode, done.stderr) == (0, "")
+
+
+def test_a_found_scenario_names_its_values():
+    options = "--set=tag='2'", "--brokers=2", "--seeds=30", "--first", "--workers=1"
+    assert roamcheck("hunt", "--protocol=mine.py:tagged", *options).returncode == 1
+    warnings = check(min(Path("roamcheck-traces").glob("*.toml"))).warnings
+    command = shlex.split(re.search(r"`roamcheck (.*)`", "".join(warnings))[1])
+    assert command[2:] == ["--protocol", "mine.py:tagged", "--set", "tag='2'", "--set", "cap=inf"]
+
+
+def test_each_of_several_variants_gets_the_values():
+    Path("other.py").write_text(SOURCE)
+    done = roamcheck("check", SCENARIO, "mine.py", "other.py", "--set=slots=0", "--json=-")
+    verdicts = [json.loads(line)["properties"]["delivered"] for line in done.stdout.splitlines()]
+    assert [each["verdict"] for each in verdicts] == ["violated"] * 2
+
+
+@pytest.mark.parametrize(("text", "fails"), [("1", True), ("TRUE", True), ("0", False)])
+def test_unexcused_is_read_as_a_boolean(text, fails):
+    options = "--protocol=mine.py:lazy", f"--set=unexcused={text}", "--json=-"
+    record = json.loads(roamcheck("check", SCENARIO, *options).stdout)
+    assert (record["properties"]["delivered"]["verdict"] == "violated") == fails
+
+
+def test_a_sweep_tells_a_number_from_a_string():
+    options = "--protocol=mine.py:tagged", "--set=tag=2,'2'", "--out=out", *LOCAL
+    assert roamcheck("sweep", SCENARIO, *options).returncode == 1
+    rows = pq.read_table("out/jobs")["params"].to_pylist()
+    assert {dict(each)["tag"] for each in rows} == {"2", "'2'"}
+    printed = roamcheck("report", "out", "--traces=saved").stdout
+    commands = [
+        shlex.split(each)
+        for each in re.findall(r"roamcheck (replay saved.*?)(?: --open)?\n", printed)
+    ]
+    assert commands
+    assert all("--set" in each and roamcheck(*each).returncode == 0 for each in commands)
 
 
 def test_a_parameter_is_an_axis_and_a_protocol_without_it_the_baseline():

@@ -24,6 +24,7 @@ from roamcheck.checker.papers.families.confirmation import BaseOutcome, base_out
 from roamcheck.checker.papers.hunts.costs import summarize_costs
 from roamcheck.checker.papers.hunts.pairs import Pair
 from roamcheck.checker.papers.presenter.scenario import describe_scenario
+from roamcheck.checker.papers.variants.parameters import params_to_json
 from roamcheck.checker.sweeps.plans.hunts.bases import base_number
 from roamcheck.checker.sweeps.plans.hunts.results import stored_threshold, tally
 from roamcheck.checker.sweeps.report.engines.sql import load, select, temporary_database
@@ -75,7 +76,7 @@ def summarize_hunt(
     for number, entry in enumerate(asked["configurations"]):
         hunt = {"number": number, **{name: entry[name] for name in NAMES}}
         own = cast(list[JobRow], rows_of(findings, number))
-        hunt["variant"] = None if "network" in entry else recorded_variant_file(own)
+        hunt |= recorded_variant(() if "network" in entry else own)
         if "network" in entry:
             hunt["network"] = entry["network"]
             hunt["own_network"] = entry.get("own_network", False)
@@ -142,18 +143,21 @@ def rows_of(rows: Sequence[Row], number: int) -> list[Row]:
     return [{name: value for name, value in row.items() if name != "number"} for row in own]
 
 
-def recorded_variant_file(findings: Sequence[JobRow]) -> str | None:
-    """Return the file of a configuration's variant, which only its traces record."""
+def recorded_variant(findings: Sequence[JobRow]) -> Row:
+    """Return `trace_variant` for a configuration, since only its traces record the file."""
     texts = (violation["trace"] for row in findings for violation in row["traces"])
-    return trace_variant_file(next(texts, None))
+    return trace_variant(next(texts, None))
 
 
-def trace_variant_file(text: str | None) -> str | None:
+def trace_variant(text: str | None) -> Row:
+    """Return the file of a trace's variant as "variant", and its values as "variant_params"."""
+    variant = None
     if text:
         with suppress(RoamcheckError):  # the page says that the trace is damaged
             variant = trace_format.loads(text, "the trace").header.variant
-            return None if variant is None else variant.file
-    return None
+    if variant is None:
+        return {"variant": None}
+    return {"variant": variant.file, "variant_params": params_to_json(variant.params)}
 
 
 def seed_counts(sizes: Sequence[Row], unit: str) -> Row:

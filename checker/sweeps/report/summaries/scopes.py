@@ -24,7 +24,7 @@ from roamcheck.checker.sweeps.schema import (
 from roamcheck.checker.sweeps.stores.store import SCOPES, Store
 from roamcheck.model.papers.scenario.parser import parse_scenario
 
-from .hunts import NAMES, example_network, recorded_variant_file
+from .hunts import NAMES, example_network, recorded_variant
 from .kinds import ScopeSummary
 
 HOLDS = "holds (bounded)"
@@ -38,7 +38,7 @@ def summarize_scopes(store: Store, asked: Row) -> ScopeSummary:
     causes = []
     for entry in asked["configurations"]:
         own = [rows[n] for n, (owner, _) in numbered if owner is entry and n in rows]
-        names = {name: entry[name] for name in NAMES} | {"variant": recorded_variant_file(own)}
+        names = {name: entry[name] for name in NAMES} | recorded_variant(own)
         causes += [names | cause for cause in group_by_cause(own)]
     errors = [
         {"label": f"{row['label']}, {row['scope']}", "seed": None, "error": row["error"]}

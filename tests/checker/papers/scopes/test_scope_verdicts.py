@@ -230,7 +230,7 @@ def test_a_cycle_with_rising_numbers_is_a_lasso_that_replays(tmp_path):
     assert done.returncode == 1
     assert "repeat forever, with ever higher numbers" in done.stdout
     path = min((tmp_path / "roamcheck-traces").glob("*.jsonl"))
-    assert json.loads(path.read_text().splitlines()[0])["format"] == "roamcheck-trace/5"
+    assert json.loads(path.read_text().splitlines()[0])["format"] == "roamcheck-trace/6"
     assert commands.roamcheck("replay", path, *options, cwd=tmp_path).returncode == 0
 
 

@@ -91,7 +91,17 @@ def make_result(
     # A property without predicates was never evaluated. Its note says why it holds vacuously.
     unmatched = {p.name: p.vacuity_note for p in declared if not p.predicates and not p.premise}
     has_clocks = bool(system.learned.clock_readers)
+    doubts = {p.name: p.doubt for p in declared if p.doubt}
+    doubted = []
+    warning_traces = {}
     for name, verdict in (review.all_verdicts(verdicts) | dict(verdicts)).items():
+        if name in doubts:
+            if model is not None and (path := path_of(verdict)) is not None:
+                code, subject = doubts[name]
+                doubted.append(CodedWarning(code, str(path.violation), subject))
+                run = Execution(path.steps, path.initial)
+                warning_traces[name] = build_trace(system, model, run, engine=engine, seed=seed)
+            continue
         # To wait is no failure, so the test for hangs is listed only if it has found one.
         is_for_hangs = name == NO_EXCEPTION and not system.learned.has_unretrieved_exceptions
         is_clear = isinstance(verdict, Holds | HoldsWithin) or verdict == NEVER_QUIESCENT
@@ -146,7 +156,8 @@ def make_result(
         properties,
         stats=stats,
         model=model,
-        warnings=(*vacuous, *review.warnings(model, exploration)),
+        warnings=(*vacuous, *doubted, *review.warnings(model, exploration)),
+        warning_traces=warning_traces,
         unreached=unreached,
         disagreements=tuple(disagreements),
         uncovered_guards=review.uncovered_guards(),

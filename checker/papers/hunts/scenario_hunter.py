@@ -18,6 +18,7 @@ from roamcheck.checker.papers.families.runs import BrokerRun
 from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.papers.hunts.reach import VariantReach
 from roamcheck.checker.papers.hunts.regressions import regression_run
+from roamcheck.checker.papers.variants.waiting import NO_REPLAY, needs_replay
 from roamcheck.checker.support.text import plural
 from roamcheck.nodes.guards.purity import Guards
 from roamcheck.nodes.warning_codes import Code, CodedWarning
@@ -48,12 +49,14 @@ class ScenarioHunter(ScenarioExaminer, SeedHunter[BrokerRun, SeedFinding]):
         self.reach = None if hunter.guards is None else VariantReach(hunter)
 
     def run(self, seed: int) -> BrokerRun:
+        self.hunter.checks.seeks_expiring = True
         if self.hunter.hunt.regressions:
             run = regression_run(self.hunter, self.reach, seed)
         elif self.reach is None:
             run = self.hunter.run(seed)
         else:
             run = self.reach.watch(partial(self.hunter.run, seed))
+        self.hunter.checks.seeks_expiring = False
         return run if self.reach is None else self.reach.stamped(run)
 
     def sifted_run(self, seed: int) -> SiftedRun[BrokerRun]:
@@ -62,12 +65,16 @@ class ScenarioHunter(ScenarioExaminer, SeedHunter[BrokerRun, SeedFinding]):
 
     def facts(self, run: BrokerRun) -> RunFacts:
         names = self.unjudged(run)
+        checks = self.hunter.checks
+        lacks_replay = needs_replay(checks.layout, checks.names) and not run.has_replayed
         return RunFacts(
+            warnings={run.expiring[1].label: run.expiring[1]} if run.expiring else {},
+            given_up=run.given_up or (),
             unjudged={name: never_judged_warning(name) for name in names},
             is_cut_off=run.is_cut_off,
             unfinished=self.unfinished(run, names) if run.is_cut_off and names else None,
             missed_lines=run.missed_lines,
-            unused=run.unused,
+            unused=[*run.unused, NO_REPLAY] if lacks_replay else run.unused,
             far_limits=run.far_limits,
         )
 

@@ -10,11 +10,13 @@ from typing import Any
 
 from roamcheck.checker.families.samples import Sample, Seen
 from roamcheck.checker.hunts.search import SeedSearch
-from roamcheck.checker.papers.families.findings import SeedFinding
+from roamcheck.checker.papers.families.findings import SeedFinding, trace_of
 from roamcheck.checker.papers.families.result import HuntResult, decisive
 from roamcheck.checker.papers.families.runs import BrokerRun
 from roamcheck.checker.papers.families.system import HuntSystem, require_base, review_mutants
+from roamcheck.checker.papers.variants.waiting import STRANDED
 from roamcheck.checker.verdicts.verdict import NotApplicable, Verdict
+from roamcheck.nodes.warning_codes import CodedWarning
 
 from .hunter import Hunter
 from .scenario_hunter import ScenarioHunter
@@ -27,11 +29,18 @@ class HuntSearch(SeedSearch[BrokerRun, SeedFinding, HuntResult]):
         self.system = system
         self.regressions = system.hunt.regressions
         self.still_growing: dict[str, int] = {}
-        super().__init__(ScenarioHunter(Hunter(system.hunt)), system.hunt.strategy, **options)
+        # The earliest `BrokerRun.expiring` of any run: the steps up to it, and its doubt.
+        self.expiring: tuple[BrokerRun, CodedWarning] | None = None
+        self.launcher = Hunter(system.hunt)
+        super().__init__(ScenarioHunter(self.launcher), system.hunt.strategy, **options)
 
     def count(self, seed: int, run: BrokerRun, is_cut_short: bool) -> None:
         super().count(seed, run, is_cut_short)
         self.totals.add_peaks(run.peaks)
+        if run.expiring is not None:
+            length, doubt = run.expiring
+            if self.expiring is None or length < self.expiring[0].length:
+                self.expiring = replace(run, steps=run.steps[:length]), doubt
         if run.long_burst is not None:
             self.still_growing |= dict.fromkeys(run.long_burst.growing, run.long_burst.length)
 
@@ -41,8 +50,15 @@ class HuntSearch(SeedSearch[BrokerRun, SeedFinding, HuntResult]):
     def result(self, interrupted: bool) -> HuntResult:
         result = self.result_as(HuntResult, self.system, self.system.config.properties, interrupted)
         warnings = self.totals.warnings(result.warnings, excuses_unjudged=bool(self.failing_runs))
+        traces = {}
+        if self.expiring is not None and not (interrupted or self.findings):
+            shown, doubt = self.expiring
+            warnings = [doubt if each.code is doubt.code else each for each in warnings]
+            with self.hunter.guarded():
+                traces[STRANDED] = trace_of(self.launcher, shown, STRANDED)
         return replace(
             result,
+            warning_traces=traces,
             warnings=tuple(warnings),
             exercised=self.totals.peaks,
             still_growing={**self.still_growing},

@@ -27,6 +27,7 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 from .linking import LinkedVariant
 from .unreached import VariantLines, called_methods, step_functions
 from .variant import Variant
+from .waiting import Fate, fates
 
 # Each variant's limits, after its `present_code()` when they were read. A sweep builds a model for
 # each scenario, and reading the source takes as long as a small search.
@@ -65,6 +66,18 @@ class VariantUsage:
             code = getattr(variant.replacements[name], "__code__", None)
             self.functions[".".join(name)] = OwnFunction(variant.shown_name(name), code)
         self.called_elsewhere: set[str] = set()  # in another model or process
+        self.fates: set[tuple[Fate, str]] = set()  # each with its event
+        if recorder is None and layout.protocol.gives_up:
+            vars(layout)["react"] = partial(self.watch_fates, layout, layout.react)
+
+    def watch_fates(
+        self, layout: ScenarioLayout, react: Callable[..., Any], name: str, node: Any, *call: Any
+    ) -> Any:
+        """Call a handler through `react`, and record what it does with waiting events."""
+        reactions = react(name, node, *call)
+        for after, sends in reactions:
+            self.fates.update((fate, e) for fate, e, _ in fates(layout, node.own, after.own, sends))
+        return reactions
 
     def watch[T](self, function: Callable[..., T], *arguments: Any) -> T:
         return recorded(self.recorder, function, *arguments)
@@ -83,7 +96,8 @@ class VariantUsage:
 
     def observations(self) -> list[tuple[str, ...]]:
         calls = [("called", key) for key in sorted(self.called())]
-        return [*calls, *self.variant.gauge.observations()]
+        seen = [("fate", str(fate), e) for fate, e in sorted(self.fates)]
+        return [*calls, *seen, *self.variant.gauge.observations()]
 
     def merge(self, observations: Iterable[Sequence[str]]) -> None:
         """Add the `observations()` from the search of another model, or from another process."""
@@ -91,6 +105,8 @@ class VariantUsage:
             match observation:
                 case "called", key:
                     self.called_elsewhere.add(key)
+                case "fate", fate, event:
+                    self.fates.add((Fate(fate), event))
                 case "limit", index, distance:
                     self.variant.gauge.merge(index, distance)
                 case "doubt", label, text:

@@ -68,7 +68,7 @@ def test_an_honest_design_passes_and_says_so(retain):
     honest = design({alg2.retain: retain})
     for result in (
         check(RACE, protocol=honest, client_links="instant"),
-        hunt(protocol=honest, brokers="2-3", examples=10),
+        hunt(protocol=honest, brokers="2-3", examples=10, accept="never-judged:delivered"),
     ):
         assert result.exit_code == 0, result
         assert "may be given up" in " ".join(str(result).split())

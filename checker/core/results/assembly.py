@@ -150,6 +150,8 @@ def make_result(
     vacuous = [
         CodedWarning(Code.TIGHT_BOUND, str(entry)) for entry in unreached if entry.is_vacuous
     ]
+    if model is not None and doubts:
+        model = replace(model, properties=tuple(p for p in declared if not p.doubt))
     return Result(
         system,
         engine,

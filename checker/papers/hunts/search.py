@@ -14,9 +14,9 @@ from roamcheck.checker.papers.families.findings import SeedFinding, trace_of
 from roamcheck.checker.papers.families.result import HuntResult, decisive
 from roamcheck.checker.papers.families.runs import BrokerRun
 from roamcheck.checker.papers.families.system import HuntSystem, require_base, review_mutants
-from roamcheck.checker.papers.variants.waiting import STRANDED
 from roamcheck.checker.verdicts.verdict import NotApplicable, Verdict
 from roamcheck.nodes.warning_codes import CodedWarning
+from roamcheck.spec.own import STRANDED
 
 from .hunter import Hunter
 from .scenario_hunter import ScenarioHunter

@@ -28,14 +28,13 @@ from roamcheck.nodes.interface import Note
 from roamcheck.nodes.violation import Violation
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.spec.messages import Frame
-from roamcheck.spec.own import EXCUSED, strings_in
+from roamcheck.spec.own import EXCUSED, STRANDED, strings_in
 from roamcheck.spec.state import Broker, GivenUp
 
 from .giving_up import addressees
 
 type Nodes = Mapping[str, Any]  # local states, by name
 NOT_STRANDED = "no-stranded-event"
-STRANDED = "stranded"  # the name of `expiry_property`, and of its trace
 # The most handler calls with which `may_release` looks ahead. Timers that count may never repeat a
 # state, and messages may answer each other for ever.
 MAX_CALLS = 20_000

@@ -47,6 +47,13 @@ class SourceFile:
                     by_line |= dict.fromkeys(range(node.lineno, last + 1), node)
         return by_line
 
+    def lambda_body(self, code: CodeType) -> ast.stmt | None:
+        """Return the body of the lambda with this code, as a `return` statement."""
+        for node in ast.walk(self.tree):
+            if isinstance(node, ast.Lambda) and span_of(node.body) in self.spans(code):
+                return ast.copy_location(ast.Return(node.body), node.body)
+        return None
+
     def text(self, statement: ast.stmt) -> str:
         """Return a statement on one line; of a compound statement, only its header."""
         last = last_line(statement)

@@ -9,7 +9,7 @@ from roamcheck.spec.repaired import mftr_alg1_turns as alg1
 from roamcheck.spec.repaired import mftr_alg2_events as alg2
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.rules import Reaction
-from roamcheck.spec.state import Send
+from roamcheck.spec.state import Send, Subscriber
 
 
 def design(replaced=None, **more):
@@ -132,6 +132,45 @@ def pinging(replaced, on_pong):
 
 chatty = pinging(LAST_HOP, lambda i, z, m, _: Reaction(i))
 handshake = pinging(NEVER, lambda i, z, m, _: send_first(i, m.subscriber))
+
+# ---- the last broker offers its queue, and a timer of the subscriber asks for it ----
+
+
+@dataclass(frozen=True)
+class Asking(Subscriber):
+    must_ask: bool = False
+
+
+def asking(on_request):
+    def on_offer(s, m, rules):
+        return ClientReaction(replace(s, must_ask=True))
+
+    def ask(s, z, rules):
+        return ClientReaction(replace(s, must_ask=False), (Pong(s.me),))
+
+    def offer(i, s):
+        is_last_hop = i.direction(s) == s and has_route(i, s) and i.queue(s)
+        return (i, (Send(s, Ping(s)),)) if is_last_hop else alg1.flush(i, s)
+
+    timer = Timer(lambda s: [s.me] if s.must_ask and s.attached else [], ask)
+    return design(
+        {alg1.flush: offer},
+        subscriber=Asking,
+        handlers={Pong: on_request},
+        subscriber_handlers={Ping: on_offer},
+        timers=EXPIRY,
+        subscriber_timers={"ask": timer},
+    )
+
+
+def send_all(i, s, m, rules):
+    if i.direction(s) != s or not i.is_up(s):
+        return Reaction(i)
+    return Reaction(i.with_queue(s, ()), tuple(Send(s, alg1.pub(e, s, (s,))) for e in i.queue(s)))
+
+
+pulled = asking(send_all)
+pulled_in_vain = asking(lambda i, z, m, _: Reaction(i))
 
 # ---- events wait outside the queues ----
 

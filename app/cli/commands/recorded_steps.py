@@ -1,4 +1,4 @@
-"""Print a trace as its file records it, if its model is missing or can no longer execute it."""
+"""Help `replay` and `explore` to load a trace, or to print it as recorded if it cannot be run."""
 
 from __future__ import annotations
 
@@ -7,7 +7,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from roamcheck.app.cli.options.flags import parse_assignments
 from roamcheck.app.cli.terminal import report
+from roamcheck.checker import recordings
 from roamcheck.checker.core.system import System
 from roamcheck.checker.counterexamples.presenter.export import step_record
 from roamcheck.checker.counterexamples.traces.stored.recording import (
@@ -18,7 +20,10 @@ from roamcheck.checker.counterexamples.traces.stored.recording import (
 from roamcheck.checker.counterexamples.traces.trace import Presenter
 from roamcheck.checker.verdicts.verdict import ExitCode
 from roamcheck.nodes.errors import ReplayMismatch, RoamcheckError
+lazy from roamcheck.checker.core.loading.factories import as_params
 lazy from roamcheck.checker.counterexamples.traces.stored import listing
+lazy from roamcheck.checker.papers.trace_format import ScenarioRecording
+lazy from roamcheck.checker.papers.variants.variant import Variant
 
 
 @contextmanager
@@ -93,3 +98,17 @@ def ending_json(recording: Recording) -> dict[str, Any]:
         "length": header.length,
         "executed": False,
     }
+
+
+def with_variant_params(
+    path: str, model: str | None, protocol: str | Variant | None, given: tuple[str, ...]
+) -> tuple[str | Variant | None, tuple[str, ...]]:
+    """Return the protocol of a scenario's trace with `--set` applied, and the unused `--set`."""
+    if not (protocol and given):
+        return protocol, given
+    recording = recordings.read_recording(path, model, protocol)
+    if not isinstance(recording, ScenarioRecording):
+        return protocol, given
+    changed = as_params(parse_assignments(given, "--set"))
+    with report.redirect_model_output():
+        return recordings.with_recorded_params(recording.header, protocol, changed), ()

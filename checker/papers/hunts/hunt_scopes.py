@@ -18,7 +18,7 @@ from roamcheck.checker.papers.families.hunt import Hunt
 from roamcheck.checker.papers.families.result import HuntResult
 from roamcheck.checker.papers.families.system import HuntSystem
 from roamcheck.checker.papers.scopes.check import caveats
-from roamcheck.checker.papers.scopes.result import ResultOfScopes
+from roamcheck.checker.papers.scopes.result import ResultOfScopes, growth_traces
 from roamcheck.checker.papers.scopes.scopes import Scope, Sizes, loses_messages
 from roamcheck.checker.support.options import EngineOptions
 lazy from roamcheck.checker.papers.scopes.search import ScopeSearch
@@ -71,6 +71,7 @@ def run_hunt(system: HuntSystem, **options: Any) -> HuntResult:
     closed = [each for each in results if each.is_closed]
     parts = {field.name: getattr(result, field.name) for field in fields(result)}
     parts["warnings"] = tuple(dict.fromkeys((*result.warnings, *caveats(closed))))
+    parts["warning_traces"] = {**result.warning_traces, **growth_traces(results)}
     parts["disagreements"] = disagreements
     if system.hunt.limits_losses and loses_messages(system.hunt):
         parts["notes"] = (*result.notes, "the scopes lose no messages, since --losses is given")

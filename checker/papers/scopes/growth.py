@@ -1,57 +1,207 @@
 """Detect that an exhaustive search of small networks is unlikely ever to end.
 
-The sign is a number or collection in the state that keeps growing. If it is a plain int in the
-user's code, the advice is to declare it with `counter()`, which lets the search renumber it.
+The sign is a number or collection in the state that keeps growing. The user gets a run that shows
+the growth, and an invariant that this run violates. If it is a plain int in the user's code, the
+advice is also to declare it with `counter()`, which lets the search renumber it.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator
-from dataclasses import fields, is_dataclass
-from typing import Any
+from dataclasses import fields, is_dataclass, replace
+from functools import cache
+from typing import Any, NamedTuple
 
+import numpy as np
+
+from roamcheck.checker.engines.compiled.reconstruct import rebuild
+from roamcheck.checker.engines.compiled.renumbering_search import RenumberingSearch
 from roamcheck.checker.engines.compiled.tables.model_tables import Tables
+from roamcheck.checker.engines.reference import StopSearch
 from roamcheck.checker.papers.normal.numbers import declarations, renumbered
+from roamcheck.model.counters.renumbering import numbers_in
+from roamcheck.model.interface import Slot, State
 from roamcheck.model.papers.build import slot_label
 from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.analysis.origins import is_roamcheck
 from roamcheck.spec.messages import INFINITE
 from roamcheck.spec.own import own_fields
-from roamcheck.spec.state import Broker, Subscriber
+from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 # A number or length above this counts as growing. In searches that end, all stay below half of it.
 LARGE = 20
+# A part that grows by this much more counts as endless.
+HUGE = 128
+# So does one with more different counters than this, since renumbering more would take minutes.
+MANY_COUNTERS = 32
+# A restart of the beam search explores FEW_STATES, and over RESTART_STATES if none is larger.
+FEW_STATES = 100
+RESTART_STATES = 3_000
+MAX_ROUNDS = 1_000  # ends it if something grows that no property can read
+BEAM = 2  # from how many quiescent states it starts, and from how many busy ones
 SAMPLE = 50  # how many of the newest values are inspected; those are the largest
 # Advise `counter()` if a field has MANY_VALUES different ints in the newest ADVICE_SAMPLE values.
 # Small ints count too, since a short search has no large ones. Wrong advice changes no verdict.
 ADVICE_SAMPLE = 2_000
 MANY_VALUES = 3
 
+Path = tuple[int, tuple[int, ...]]  # an initial state and steps, by their indices
+# The way to a part of a value: a field's name, a row's column, or EACH item of a collection.
+Route = tuple[str | int | None, ...]
+EACH = None
 
-def growing_part(layout: ScenarioLayout, tables: Tables) -> str | None:
-    """Return the path of a large number or collection in the newest values, or None.
 
-    An example is "b1.timestamps.h".
+class Part(NamedTuple):
+    """A number or a collection, at the same place in any node of one role or in any channel."""
+
+    role: str  # "Broker", "Subscriber" or "Publisher"; "" for a channel
+    route: Route
+    is_number: bool
+
+    def invariant(self, bound: int) -> str:
+        """Return the source of a property that bounds this part."""
+        parameter, value, loops = f"node: {self.role}", "node", ""
+        route = self.route
+        if not self.role:  # `in_flight` has (sender, receiver, message) for all channels
+            parameter, value = "net", "net.in_flight"
+            route = (EACH, 2, *route[1:]) if route else ()
+        for depth, key in enumerate(route):
+            if key is EACH:
+                loops += f" for x{depth} in {value}"
+                value = f"x{depth}"
+            elif isinstance(key, int):
+                value += f"[{key}]"
+            else:
+                if loops:  # the items, such as messages, may be of several classes
+                    loops += f" if hasattr({value}, {key!r})"
+                value += f".{key}"
+        test = f"{'abs' if self.is_number else 'len'}({value}) <= {bound}"
+        return f"def bounded({parameter}): return {f'all({test}{loops})' if loops else test}"
+
+
+class Growth(NamedTuple):
+    """A part of the state that has grown by more than LARGE."""
+
+    label: str  # such as "b1.queues"
+    invariant: str  # the source of a property that `path` violates
+    path: Path
+    is_endless: bool  # False if the part has stopped growing, as at a bound in the user's code
+
+
+def growing_part(layout: ScenarioLayout, tables: Tables, first: int) -> str | None:
+    """Return the label of a large number or collection in the newest values, or None.
+
+    The values before the index `first` are ignored.
     """
-    for slot, value in zip(tables.slots[-SAMPLE:], tables.values[-SAMPLE:], strict=True):
-        for path in large_parts(value):
-            return slot_label(layout, layout.names[slot]) + path
+    newest = slice(max(first, len(tables.values) - SAMPLE), None)
+    for slot, value in zip(tables.slots[newest], tables.values[newest], strict=True):
+        for size, route, _ in sizes_in(value):
+            if size > LARGE:
+                return label_of(layout, slot, route)
     return None
 
 
-def large_parts(value: Any) -> Iterator[str]:
+def label_of(layout: ScenarioLayout, slot: Slot, route: Route) -> str:
+    """Return a name such as "b1.timestamps.h"."""
+    names = (key for key in route if isinstance(key, str))
+    return ".".join((slot_label(layout, layout.names[slot]), *names))
+
+
+def sizes_in(value: Any, route: Route = ()) -> Iterator[tuple[int, Route, bool]]:
+    """Yield (size, route, whether it is a number) for each number and collection in a value."""
     kind: Any = type(value)
-    if kind is int and abs(value) % INFINITE > LARGE:  # a hop count can be ∞ plus a few
-        yield ""
+    if kind is int:
+        yield abs(value) % INFINITE, route, True  # a hop count can be ∞ plus a few
     elif kind in (tuple, frozenset):
-        if len(value) > LARGE:
-            yield ""
-        for item in value:
-            yield from large_parts(item)
+        yield len(value), route, False
+        is_row = kind is tuple and bool(value) and type(value[0]) is str  # such as (s, its queue)
+        for index, item in enumerate(value):
+            if type(item) is not str:
+                yield from sizes_in(item, (*route, index if is_row else EACH))
     else:
         for name in declarations(kind):
-            yield from (f".{name}{path}" for path in large_parts(getattr(value, name)))
+            yield from sizes_in(getattr(value, name), (*route, name))
+
+
+def find_growth(layout: ScenarioLayout, search: RenumberingSearch) -> Growth | None:
+    """Return the part that grows most along `ever_larger_states`, if it grows by over LARGE."""
+    roles = dict.fromkeys(layout.channel.values(), "")
+    for role in Broker, Subscriber, Publisher:
+        slots = getattr(layout, role.__name__.lower()).values()
+        roles |= dict.fromkeys(slots, role.__name__)
+    bounds: dict[Part, int] = {}
+    largest: dict[Part, int] = {}
+    rises: Counter[Part] = Counter()
+    grown: dict[Part, Growth] = {}
+    for state, path in ever_larger_states(search):
+        for slot, role in roles.items():
+            for size, route, is_number in sizes_in(state[slot]):
+                if len(route) > LARGE:  # ever deeper nesting, which would overflow the stack
+                    return None
+                part = Part(role, route, is_number)
+                # A number may be large from the start, as a delay in milliseconds is.
+                bound = bounds.setdefault(part, LARGE + (size if is_number and size > LARGE else 0))
+                if size <= largest.get(part, 0):
+                    continue
+                largest[part] = size
+                rises[part] += 1
+                if size > bound and part not in grown:
+                    label = label_of(layout, slot, route)
+                    grown[part] = Growth(label, part.invariant(bound), path, is_endless=False)
+                # A number must also have risen often, since a delay that doubles is soon large.
+                is_huge = size > bound + HUGE and (rises[part] > LARGE or not is_number)
+                if is_huge or (size > bound and len(numbers_in(state[slot])) > MANY_COUNTERS):
+                    return grown[part]._replace(is_endless=True)
+    return grown[max(grown, key=rises.__getitem__)] if grown else None
+
+
+def ever_larger_states(search: RenumberingSearch) -> Iterator[tuple[State, Path]]:
+    """Yield reachable states of increasing size, with the paths to them.
+
+    This is a beam search: a short search starts from the largest states so far, until one finds no
+    larger state. A breadth-first search would get as far only after millions of states.
+
+    Quiescent states are ranked apart. The largest busy states have often used up their moves, and
+    can only shrink.
+    """
+    values = search.tables.values
+    # Sizes of 1 are left out. Otherwise an event would weigh more in a message, with its one
+    # target, than in a queue, and queueing it would look like a step back.
+    size_of = cache(lambda index: sum(size for size, _, _ in sizes_in(values[index]) if size > 1))
+    normal, watch_deadline = search.normal, search.between_batches
+    stems: list[Path] = [(index, ()) for index in range(len(search.model.initial_states))]
+    records = [-1, -1]  # the largest size of a quiescent state, and of a busy one
+    for _ in range(MAX_ROUNDS):
+        # The more copies there are, the more steps it takes to pass them all on.
+        limit = RESTART_STATES + min(max(records), HUGE) ** 2
+        ids = np.arange(max(0, search.states - limit), search.states)
+        chunk = rebuild(search, ids)
+        normal.normalise(chunk.rows)
+        sizes = np.vectorize(size_of, otypes=[int])(chunk.rows).sum(axis=1)
+        beam: dict[State, Path] = {}
+        for is_busy in False, True:
+            candidates = np.flatnonzero((chunk.busy > 0) == is_busy)
+            largest = candidates[np.argsort(-sizes[candidates], kind="stable")[:BEAM]]
+            for index in largest[sizes[largest] > records[is_busy]]:
+                records[is_busy] = max(records[is_busy], sizes[index])
+                start, steps = search.path(int(ids[index]))
+                initial, stem = stems[start]
+                beam[search.tables.state(chunk.rows[index].tolist())] = initial, (*stem, *steps)
+        yield from beam.items()
+        if beam:
+            stems = [*beam.values()]
+            model = replace(search.model, initial_states=tuple(beam))
+            search = RenumberingSearch(model, normal.form, previous=search, workers=1)
+            search.normal, search.between_batches = normal, watch_deadline
+            search.active[:] = 0
+            search.initialize()
+        elif search.states >= limit or not search.frontier:
+            return
+        try:
+            search.run(None, states=max(FEW_STATES, 2 * search.states))
+        except StopSearch:  # a handler has raised an exception
+            return
 
 
 def counter_advice(tables: Tables) -> str | None:

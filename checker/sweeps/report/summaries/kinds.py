@@ -89,6 +89,11 @@ class HuntSummary(Summary):
 
 class ScopeSummary(Summary):
     scopes: list[Row]
+    warning_traces: list[Row]  # the runs that show why a scope does not pass, such as growth
+
+    @property
+    def examples(self) -> list[Row]:
+        return [*super().examples, *self.warning_traces]
 
 
 class DeviationSummary(Summary):

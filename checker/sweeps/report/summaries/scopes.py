@@ -24,7 +24,7 @@ from roamcheck.checker.sweeps.schema import (
 from roamcheck.checker.sweeps.stores.store import SCOPES, Store
 from roamcheck.model.papers.scenario.parser import parse_scenario
 
-from .hunts import NAMES, example_network, recorded_variant
+from .hunts import NAMES, example_network, recorded_variant, trace_variant
 from .kinds import ScopeSummary
 
 HOLDS = "holds (bounded)"
@@ -35,17 +35,26 @@ def summarize_scopes(store: Store, asked: Row) -> ScopeSummary:
     rows = {row["number"]: row for row in store.rows()}
     numbered = [*enumerate(product(asked["configurations"], asked["scopes"]))]
     scopes = [scope_entry(n, entry, scope, rows.get(n)) for n, (entry, scope) in numbered]
-    causes = []
+    causes, traces = [], []
     for entry in asked["configurations"]:
         own = [rows[n] for n, (owner, _) in numbered if owner is entry and n in rows]
         names = {name: entry[name] for name in NAMES} | recorded_variant(own)
         causes += [names | cause for cause in group_by_cause(own)]
+        traces += [
+            names
+            | trace_variant(text)
+            | {"property": name, "cause": f"warning-{row['number']}", "trace": text}
+            for row in own
+            for name, text in dict(row.get("warning_traces") or {}).items()
+        ]
     errors = [
         {"label": f"{row['label']}, {row['scope']}", "seed": None, "error": row["error"]}
         for row in scopes
         if row["error"] is not None
     ]
-    return ScopeSummary(kind=SCOPES, asked=asked, scopes=scopes, causes=causes, errors=errors)
+    return ScopeSummary(
+        kind=SCOPES, asked=asked, scopes=scopes, causes=causes, warning_traces=traces, errors=errors
+    )
 
 
 def scope_entry(number: int, configuration: Row, scope: str, stored: JobRow | None) -> Row:

@@ -176,6 +176,7 @@ REPORTED = {
     "sweep/11": "Failing runs by nodes",
     "sweep/12": "has a doubt in 1 configuration",
     "sweep/13": "expiry.cap-1.ttl-4 (bursts of 4), 31.2% given up",
+    "sweep/14": "capped.limited.slots-0.ttl-inf.tag-_2_ violates delivered",
 }
 
 

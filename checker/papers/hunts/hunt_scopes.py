@@ -17,7 +17,7 @@ from roamcheck.checker.papers.families.findings import SeedFinding
 from roamcheck.checker.papers.families.hunt import Hunt
 from roamcheck.checker.papers.families.result import HuntResult
 from roamcheck.checker.papers.families.system import HuntSystem
-from roamcheck.checker.papers.scopes.check import caveats
+from roamcheck.checker.papers.scopes.check import caveats, with_expiring
 from roamcheck.checker.papers.scopes.result import ResultOfScopes, growth_traces
 from roamcheck.checker.papers.scopes.scopes import Scope, Sizes, loses_messages
 from roamcheck.checker.support.options import EngineOptions
@@ -75,7 +75,7 @@ def run_hunt(system: HuntSystem, **options: Any) -> HuntResult:
     parts["disagreements"] = disagreements
     if system.hunt.limits_losses and loses_messages(system.hunt):
         parts["notes"] = (*result.notes, "the scopes lose no messages, since --losses is given")
-    return ResultOfScopes(**parts, scopes=results)
+    return with_expiring(ResultOfScopes(**parts, scopes=results), ladder.scope_search)
 
 
 def scopes_within(hunt: Hunt) -> list[Scope]:

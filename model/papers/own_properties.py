@@ -17,6 +17,7 @@ from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.model.network import Net
 from roamcheck.nodes.support.quoting import printable
 from roamcheck.nodes.violation import Violation
+from roamcheck.spec.messages import Frame
 from roamcheck.spec.own import Link, OwnProperty
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
@@ -123,7 +124,10 @@ def make_net(
         elif node.attached and node.broker is not None:
             links.add((name, node.broker))
     busy = sorted((item for item in channels if item[1]), key=lambda item: item[0])
-    in_flight = tuple((u, v, m) for (u, v), queue in busy for m in queue)
+    # A property that looks for a message must find it on acknowledged links too.
+    in_flight = tuple(
+        (u, v, m.message if isinstance(m, Frame) else m) for (u, v), queue in busy for m in queue
+    )
     by_name = {name: nodes[name] for name in sorted(nodes)}
     return Net(by_name, frozenset(links), frozenset(), in_flight)
 

@@ -63,7 +63,7 @@ def fates(
     protocol = layout.protocol
     may_hold = before.queues or protocol.holds_events_elsewhere
     for send in sends:
-        to, m = (send.to, send.word) if isinstance(send, Note) else send
+        to, m = cast(Any, (send.to, send.word) if isinstance(send, Note) else send)
         m = m.message if type(m) is Frame else m
         has_events = protocol.carries_event(m) or type(m) in protocol.name_events
         if isinstance(m, GivenUp):

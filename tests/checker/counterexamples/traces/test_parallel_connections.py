@@ -128,7 +128,7 @@ def test_a_saved_trace_with_parallel_connections_replays(tmp_path):
     path = tmp_path / "trace.jsonl"
     trace.save(path)
     assert str(replay(path, network)) == str(trace)
-    assert json.loads(path.read_text().splitlines()[0])["format"] == "roamcheck-network-trace/6"
+    assert json.loads(path.read_text().splitlines()[0])["format"] == "roamcheck-network-trace/7"
     assert not trace.notes
     path.write_text(path.read_text().replace('"lanes": 2', '"lanes": 0'))
     with pytest.raises(FileError, match="lanes = 0"):

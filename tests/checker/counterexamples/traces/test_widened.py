@@ -102,7 +102,7 @@ def test_conflict_names_the_durations():
 def test_file_has_a_line_per_step_and_replays(trace, tmp_path):
     trace.save(path := tmp_path / "trace.jsonl")
     header, first, second = map(json.loads, path.read_text().splitlines())
-    assert header["format"] == "roamcheck-network-trace/6"
+    assert header["format"] == "roamcheck-network-trace/7"
     assert (first["ticks"], "ticks" in second) == (3, False)
     assert str(replay(path, alarms())) == str(trace)
     assert "still violated after 2 steps" in replay(path, alarms(), steps_only=True).summary

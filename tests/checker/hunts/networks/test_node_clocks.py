@@ -176,7 +176,7 @@ def test_a_run_depends_on_its_seed_alone(guards):
 def test_a_trace_replays_under_other_hash_seeds(tmp_path):
     path = tmp_path / "gates.jsonl"
     hunt(f"{__file__}:gates")[opens_once].trace.save(path)
-    assert "roamcheck-network-trace/6" in path.read_text()
+    assert "roamcheck-network-trace/7" in path.read_text()
     command = [sys.executable, "-m", "roamcheck", "replay", path, "--model", f"{__file__}:gates"]
     for seed in "12":
         # The model is this file, which imports `support`.

@@ -50,7 +50,7 @@ def test_the_slowest_convergence_is_the_least_deadline_that_passes():
 def test_a_late_trace_has_a_new_format_and_replays(tmp_path):
     path = tmp_path / "late.jsonl"
     hunt(within=1)["lit"].trace.save(path)
-    assert "roamcheck-network-trace/6" in path.read_text()
+    assert "roamcheck-network-trace/7" in path.read_text()
     assert roamcheck.replay(path, coast).property == "lit"
 
 

@@ -8,9 +8,10 @@ advice is also to declare it with `counter()`, which lets the search renumber it
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import fields, is_dataclass, replace
 from functools import cache
+from itertools import chain
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -26,7 +27,7 @@ from roamcheck.model.papers.build import slot_label
 from roamcheck.model.papers.layout import ScenarioLayout
 from roamcheck.nodes.analysis.origins import is_roamcheck
 from roamcheck.spec.messages import INFINITE
-from roamcheck.spec.own import own_fields
+from roamcheck.spec.own import own_fields, strings_in
 from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 # A number or length above this counts as growing. In searches that end, all stay below half of it.
@@ -37,9 +38,9 @@ HUGE = 128
 MANY_COUNTERS = 32
 # A restart of the beam search explores FEW_STATES, and over RESTART_STATES if none is larger.
 FEW_STATES = 100
-RESTART_STATES = 3_000
+RESTART_STATES = 5_000
 MAX_ROUNDS = 1_000  # ends it if something grows that no property can read
-BEAM = 2  # from how many quiescent states it starts, and from how many busy ones
+BEAM = 4  # from how many quiescent states it starts, and from how many busy ones
 SAMPLE = 50  # how many of the newest values are inspected; those are the largest
 # Advise `counter()` if a field has MANY_VALUES different ints in the newest ADVICE_SAMPLE values.
 # Small ints count too, since a short search has no large ones. Wrong advice changes no verdict.
@@ -50,6 +51,7 @@ Path = tuple[int, tuple[int, ...]]  # an initial state and steps, by their indic
 # The way to a part of a value: a field's name, a row's column, or EACH item of a collection.
 Route = tuple[str | int | None, ...]
 EACH = None
+Measure = Callable[[Any], int]  # the size of a node or channel
 
 
 class Part(NamedTuple):
@@ -127,14 +129,15 @@ def sizes_in(value: Any, route: Route = ()) -> Iterator[tuple[int, Route, bool]]
 def find_growth(layout: ScenarioLayout, search: RenumberingSearch) -> Growth | None:
     """Return the part that grows most along `ever_larger_states`, if it grows by over LARGE."""
     roles = dict.fromkeys(layout.channel.values(), "")
-    for role in Broker, Subscriber, Publisher:
-        slots = getattr(layout, role.__name__.lower()).values()
-        roles |= dict.fromkeys(slots, role.__name__)
+    roles |= dict.fromkeys(layout.broker.values(), "Broker")
+    roles |= dict.fromkeys(layout.subscriber.values(), "Subscriber")
+    roles |= dict.fromkeys(layout.publisher.values(), "Publisher")
     bounds: dict[Part, int] = {}
     largest: dict[Part, int] = {}
     rises: Counter[Part] = Counter()
     grown: dict[Part, Growth] = {}
-    for state, path in ever_larger_states(search):
+    climbs = (ever_larger_states(search, measure) for measure in measures(layout, search))
+    for state, path in chain.from_iterable(climbs):
         for slot, role in roles.items():
             for size, route, is_number in sizes_in(state[slot]):
                 if len(route) > LARGE:  # ever deeper nesting, which would overflow the stack
@@ -156,8 +159,35 @@ def find_growth(layout: ScenarioLayout, search: RenumberingSearch) -> Growth | N
     return grown[max(grown, key=rises.__getitem__)] if grown else None
 
 
-def ever_larger_states(search: RenumberingSearch) -> Iterator[tuple[State, Path]]:
-    """Yield reachable states of increasing size, with the paths to them.
+def measures(layout: ScenarioLayout, search: RenumberingSearch) -> Iterator[Measure]:
+    """Yield the ways to measure a value: by copies of events, a variant's fields, and all parts.
+
+    The last alone would follow bursts of control messages, and lose sight of slow growth.
+    """
+    events = layout.rules.matching
+
+    def copies(value: Any) -> int:
+        if isinstance(value, Subscriber | Publisher):  # their records of events are no copies
+            return 0
+        return sum(text in events for text in strings_in(value))
+
+    def own(value: Any) -> int:
+        if not isinstance(value, Broker | Subscriber):
+            return 0
+        return sum(size for _, field in own_fields(value) for size, _, _ in sizes_in(field))
+
+    yield copies
+    yield own
+    # Only the excess over the initial states counts, or the states with the most links would win.
+    usual: defaultdict[Route, int] = defaultdict(lambda: 1)
+    for value in {value for state in search.model.initial_states for value in state}:
+        for size, route, _ in sizes_in(value):
+            usual[route] = max(usual[route], size)
+    yield lambda value: sum(max(0, size - usual[route]) for size, route, _ in sizes_in(value))
+
+
+def ever_larger_states(search: RenumberingSearch, measure: Measure) -> Iterator[tuple[State, Path]]:
+    """Yield reachable states that are ever larger by `measure`, with the paths to them.
 
     This is a beam search: a short search starts from the largest states so far, until one finds no
     larger state. A breadth-first search would get as far only after millions of states.
@@ -166,9 +196,7 @@ def ever_larger_states(search: RenumberingSearch) -> Iterator[tuple[State, Path]
     can only shrink.
     """
     values = search.tables.values
-    # Sizes of 1 are left out. Otherwise an event would weigh more in a message, with its one
-    # target, than in a queue, and queueing it would look like a step back.
-    size_of = cache(lambda index: sum(size for size, _, _ in sizes_in(values[index]) if size > 1))
+    size_of = cache(lambda index: measure(values[index]))
     normal, watch_deadline = search.normal, search.between_batches
     stems: list[Path] = [(index, ()) for index in range(len(search.model.initial_states))]
     records = [-1, -1]  # the largest size of a quiescent state, and of a busy one
@@ -189,6 +217,8 @@ def ever_larger_states(search: RenumberingSearch) -> Iterator[tuple[State, Path]
                 initial, stem = stems[start]
                 beam[search.tables.state(chunk.rows[index].tolist())] = initial, (*stem, *steps)
         yield from beam.items()
+        if max(records) <= 0:  # the protocol has nothing of what is measured
+            return
         if beam:
             stems = [*beam.values()]
             model = replace(search.model, initial_states=tuple(beam))

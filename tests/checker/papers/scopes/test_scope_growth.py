@@ -101,7 +101,7 @@ def test_endless_growth_stops_the_search_before_it_gets_there():
 def test_a_bounded_number_does_not_stop_the_search(monkeypatch):
     climbs = []
     real = growth.ever_larger_states
-    monkeypatch.setattr(growth, "ever_larger_states", lambda s: climbs.append(s) or real(s))
+    monkeypatch.setattr(growth, "ever_larger_states", lambda *a: climbs.append(a) or real(*a))
     scope = searched("capped", doubtful_states=1_000)
     assert climbs
     assert scope.is_closed
@@ -117,3 +117,8 @@ def test_the_saved_trace_replays(command):
     assert commands.roamcheck("replay", trace, "--protocol", "mine.py:copies").returncode == 0
     if "sweep" in command:
         assert "roamcheck replay" in commands.roamcheck("report", "mine.d").stdout
+
+
+def test_copies_are_found_among_the_control_messages_of_all_moves():
+    result = roamcheck.check(protocol="mine.py:copies", brokers=3, max_states=20_000)
+    assert "keeps growing" in result.scopes[0].why_open

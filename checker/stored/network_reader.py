@@ -3,6 +3,7 @@
 `network_format.py` describes the format. The replay must compute the digests as the release that
 wrote the file did. Two versions changed more than keys: from version 2 on, a state may have several
 lanes, and from version 3 on, a node with a runtime's internals is hashed by its summary.
+Version 7 may have a draw seed among its `clocks`, without which its steps would draw other values.
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@ from typing import Final
 
 SCENARIO: Final = "roamcheck-scenario/5"  # a scenario
 TRACE: Final = "roamcheck-trace/6"  # a scenario's trace
-NETWORK_TRACE: Final = "roamcheck-network-trace/6"  # a network's trace
+NETWORK_TRACE: Final = "roamcheck-network-trace/7"  # a network's trace
 LOG: Final = "roamcheck-log/4"  # a node's log
 NETWORK: Final = "roamcheck-network/1"  # the parameters of logs
 SWEEP: Final = "roamcheck-sweep/14"  # a sweep or evaluation

@@ -42,6 +42,7 @@ FILES = {
     "network-trace/4": "0.7.0/auction.rests.jsonl",
     "network-trace/5": "clocks/old-old.jsonl",
     "network-trace/6": "clocks/fresh-old.jsonl",
+    "network-trace/7": "real-draws/dice.jsonl",
     "log/1": "0.2.0/logs/store.ndjson",
     "log/2": "0.2.0/logs/writer.ndjson",
     "log/3": "0.8.0/logs/n00.ndjson",
@@ -138,6 +139,7 @@ def test_scenario_keeps_what_its_version_added(version, table):
         ("trace/6", ("--protocol", SAMPLES / "0.17.0/parameters/capped.py:limited")),
         ("network-trace/3", ("--model", SAMPLES / "0.6.0/till.py:shop")),
         ("network-trace/4", ("--model", SAMPLES / "0.7.0/radio.py:auction")),
+        ("network-trace/7", ("--model", SAMPLES / "real-draws/dice.py")),
     ],
 )
 def test_trace_replays_to_its_violation(version, options):

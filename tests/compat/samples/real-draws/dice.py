@@ -6,22 +6,23 @@ from roamcheck import Network, Node
 
 class Player(Node):
     def __init__(self):
-        self.name_tag = uuid.uuid4().hex
+        self.ticket = uuid.uuid4().hex
+        self.prize = 0
 
     def start(self):
         self.send("bank", (random.random(), random.randrange(1000)))
 
+    def receive(self, sender, message):
+        self.prize = message
+
 
 class Bank(Node):
-    def __init__(self):
-        self.total = 0
-
     def receive(self, sender, message):
-        self.total = sum(message) + random.triangular()
+        self.send(sender, sum(message) + random.triangular())
 
 
-def is_small(bank):
-    return bank.total < 500
+def is_small(player):
+    return player.prize < 500
 
 
 def dice():

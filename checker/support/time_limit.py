@@ -174,6 +174,12 @@ def is_out_of_time() -> bool:
     return isinstance(limit, TimeLimit) and limit.has_stopped
 
 
+def has_seconds_left(seconds: float) -> bool:
+    """Return whether this thread's work may go on that long before a time limit ends it."""
+    limit = THREAD.time_limit
+    return not isinstance(limit, TimeLimit) or monotonic() + seconds < limit.deadline
+
+
 def run_in_overtime(work: Callable[[], object], seconds: float) -> bool:
     """Run optional `work` for up to `seconds` after an interrupt. Ctrl-C ends it without raising.
 

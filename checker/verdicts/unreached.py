@@ -114,6 +114,19 @@ def missed_by_both(ours: Sequence[MissedRange], theirs: Sequence[MissedRange]) -
     ]
 
 
+def left_unreached(
+    unreached: Iterable[Unreached], missed: Sequence[MissedRange]
+) -> Iterator[Unreached]:
+    """Yield a search's entries, but of their lines only those that later runs have `missed` too."""
+    for entry in unreached:
+        first, last = entry.line or 0, entry.last_line or 0
+        near = [m for m in missed if m.file == entry.file and m.first <= last and first <= m.last]
+        if entry.kind != "lines" or any(m.first <= first and last <= m.last for m in near):
+            yield entry
+        else:
+            yield from (each.entry() for each in near)
+
+
 def unreached_lines(unreached: Sequence[Unreached]) -> Iterator[str]:
     """Yield a short list for the report, with the most serious entries first."""
     if not unreached:

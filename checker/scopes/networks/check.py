@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from time import monotonic
-from typing import cast
+from typing import Any, cast
 
 from roamcheck.checker.core.diagnosis.diagnostician import brief_diagnosis
 from roamcheck.checker.core.diagnosis.run import with_note
@@ -31,11 +31,13 @@ from roamcheck.checker.support.time_limit import TimeLimit
 from roamcheck.checker.verdicts.diagnosis import Diagnosis
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.gate import Gate
+from roamcheck.checker.verdicts.untried import untried_values
 from roamcheck.checker.verdicts.verdict import Holds, HoldsWithin, Progress, Unknown
+from roamcheck.model.network import ALL
 from roamcheck.model.scoped import has_timers
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-from .confirmation import GraphTrace
+from .confirmation import GraphTrace, confirm_on_graph
 from .findings import finding_of
 from .search import UNBOUNDED_TIMERS, GraphScopeResult, GraphScopeSearch
 from .system import GraphScope, GraphScopesSystem
@@ -59,12 +61,17 @@ def check_graph_scopes(
     progress: Callable[[GraphScope, Progress], None] = lambda scope, progress: None,
     on_finding: Callable[[GraphFinding], None] = lambda finding: None,
     limit: TimeLimit | None = None,
+    *,
+    real_runs: Callable[..., Result],
 ) -> ResultOfGraphScopes:
-    """Search all scopes of `system`, and return their combined result."""
+    """Search all scopes of `system`, and return their combined result.
+
+    `real_runs` is `with_real_runs` of the hunts, which scopes may not import.
+    """
     if options.seconds is not None:
         unlimited = replace(options, seconds=None)
         check = partial(check_graph_scopes, system, unlimited, progress, on_finding)
-        return in_time(limit or TimeLimit(options.seconds), check)
+        return in_time(limit or TimeLimit(options.seconds), partial(check, real_runs=real_runs))
     result, parts = search_scopes(system, options, progress, on_finding)
     searched = [cast(NetworkSystem, each.system) for each in parts]
 
@@ -77,8 +84,37 @@ def check_graph_scopes(
     gate = Gate.of(options.strict, options.accept)
     began = monotonic()
     tried = with_assumptions_tried(result, searched, gate, second_search)
+    if untried_values(tried.warnings):
+        observe = partial(progress, system.scopes[-1])
+        tried = with_runs_in_scopes(
+            tried, system, partial(real_runs, tried, options.first, observe)
+        )
     stats = replace(tried.stats, seconds=tried.stats.seconds + (monotonic() - began))
     return replace(tried, stats=stats).gated(gate)
+
+
+def with_runs_in_scopes(
+    result: ResultOfGraphScopes, system: GraphScopesSystem, run: Callable[..., Any]
+) -> ResultOfGraphScopes:
+    """Make the real runs on graphs of the scopes' sizes, and within the scopes' bounds on moves."""
+    scope = system.scopes[-1]
+    bounds: dict[str, float] = {"concurrent_moves": scope.overlap} if scope.overlap else {}
+    if scope.moves is not None or not scope.keeps_bounds:
+        bounds["at_most"] = ALL if scope.moves is None else scope.moves
+    findings = [*result.findings]
+
+    def verdict_of(found: GraphFinding) -> PropertyResult:
+        prop = found.result[found.name]
+        if not prop.failed or prop.trace is None:
+            return prop
+        own = confirm_on_graph(system.hunt, [found.graph], prop.trace)
+        findings.append(
+            finding_of(system.hunt, replace(scope, nodes=len(own.graph)), found.name, own)
+        )
+        return own.result[found.name]
+
+    ran = run(replace(system.hunt, overrides={**system.hunt.overrides, **bounds}), verdict_of)
+    return replace(ran, findings=tuple(findings), shrunk_runs=len(findings))
 
 
 @dataclass(frozen=True, kw_only=True)

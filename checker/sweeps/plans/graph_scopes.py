@@ -15,6 +15,7 @@ from roamcheck.checker.core.loading.factories import as_params
 from roamcheck.checker.core.loading.libraries import require_libraries
 from roamcheck.checker.core.networks.system import unchecked_lines
 from roamcheck.checker.families.networks.system import require_python_model
+from roamcheck.checker.hunts.networks.real_runs import with_real_runs
 from roamcheck.checker.loader import Target
 from roamcheck.checker.scopes.networks.check import check_graph_scopes
 from roamcheck.checker.scopes.networks.system import (
@@ -53,7 +54,8 @@ class GraphScopeChecker(ScopeWorker):
         return {"nodes": scope.nodes}
 
     def columns(self, index: int, scope: GraphScope) -> JobRow:
-        return scope_columns(check_graph_scopes(self.load(index, nodes=scope.nodes), self.options))
+        system = self.load(index, nodes=scope.nodes)
+        return scope_columns(check_graph_scopes(system, self.options, real_runs=with_real_runs))
 
 
 def plan_graph_scopes(

@@ -1,0 +1,216 @@
+"""Follow a search that has tried only some values of a draw with random runs that draw for real.
+
+A failing run is shrunk and confirmed as in a hunt. Otherwise the pass is bounded, and states the
+runs. Their number depends on their steps and not on time, so that every machine gives one verdict.
+The core may not import hunts, so its callers pass `with_real_runs` in `CheckSetup.real_runs`.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from random import Random
+from time import monotonic
+
+from roamcheck.checker.core.dispatch import Observer
+from roamcheck.checker.core.networks.review import SKIPPED_ORDERS
+from roamcheck.checker.core.networks.system import NetworkSystem
+from roamcheck.checker.core.networks.unreached import missed_ranges
+from roamcheck.checker.core.results.assembly import stopped_by
+from roamcheck.checker.core.results.result import PropertyResult, Result
+from roamcheck.checker.families.networks.findings import GraphFinding
+from roamcheck.checker.families.networks.settings import NetworkHunt
+from roamcheck.checker.families.networks.system import hunt_of
+from roamcheck.checker.support.collector import gc_disabled
+from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.support.output import output_hidden
+from roamcheck.checker.support.time_limit import has_seconds_left
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
+from roamcheck.checker.verdicts.stats import RealRuns
+from roamcheck.checker.verdicts.unreached import Unreached, left_unreached
+from roamcheck.checker.verdicts.untried import untried_values
+from roamcheck.checker.verdicts.verdict import Holds, Progress, Unreachable
+from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.handler_code import handler_functions
+from roamcheck.nodes.learned import NOTHING_LEARNED
+from roamcheck.nodes.recording import Recorder, recorded
+from roamcheck.nodes.warning_codes import Code, CodedWarning
+
+from .counterexamples.confirmation import confirm_goal
+from .execution.launcher import Launcher
+from .graph_hunter import GraphHunter
+from .runs import FastRun
+from .system import GraphSystem, with_own_network
+
+LEAST_RUNS = 300  # they meet a failure of 1 run in 100, nineteen times out of twenty
+MOST_RUNS = 1_000
+STEP_BUDGET = 25_000  # no run beyond `LEAST_RUNS` begins after this many steps in all
+# A run may take this many steps, or `DEPTH_FACTOR` times the depth of the search if that is more.
+RUN_STEPS, DEPTH_FACTOR = 200, 4
+SPARE_RUNS = 20  # the runs end while `--seconds` still leaves time for this many
+
+
+def with_real_runs(
+    result: Result,
+    first: bool,
+    progress: Observer | None,
+    hunt: NetworkHunt | None = None,
+    verdict_of: Callable[[GraphFinding], PropertyResult] = lambda found: found.result[found.name],
+) -> Result:
+    """Return an ungated `result` with what real runs have found, or with their number.
+
+    With `first`, the runs end at a violation. A check of scopes passes the `hunt` that draws their
+    graphs, and `verdict_of`, which turns a finding into a verdict of the scopes.
+    """
+    claims = dict.fromkeys([*result, NO_EXCEPTION])
+    names = [name for name in claims if isinstance(result[name].verdict, Holds | Unreachable)]
+    if not names or result.exit_code in (ExitCode.INTERRUPTED, ExitCode.DISAGREES):
+        return result
+    runner = None
+    try:
+        with output_hidden():
+            runner = Runner(result, names, hunt, verdict_of)
+            runner.run(first, progress)
+        return runner.concluded()
+    except (KeyboardInterrupt, RoamcheckError) as cause:
+        result = result if runner is None else runner.result
+        return stopped_by(unconfirmed(result, "the runs with real values did not finish"), cause)
+
+
+def unconfirmed(result: Result, why: str) -> Result:
+    """Return `result` without the verdicts that need the runs: `holds` and `unreachable`."""
+    goals = (name for name in result if isinstance(result[name].verdict, Unreachable))
+    unknown = {name: result[name].doubted(why) for name in goals}
+    return replace(result, properties={**result.properties, **unknown}).doubted(why)
+
+
+class Runner:
+    """Makes the real runs of one check. `result` has the verdicts that they have changed so far."""
+
+    def __init__(
+        self,
+        result: Result,
+        names: Sequence[str],
+        hunt: NetworkHunt | None,
+        verdict_of: Callable[[GraphFinding], PropertyResult],
+    ) -> None:
+        self.result = result
+        self.names = [*names]  # the properties that no run has refuted or reached
+        self.verdict_of = verdict_of
+        if hunt is None:
+            assert isinstance(result.system, NetworkSystem)
+            # What the search has learned, such as its ticks, does not apply to the runs.
+            own = replace(result.system, learned=NOTHING_LEARNED, excluded_failures=())
+            hunt = with_own_network(hunt_of(own, range(1, 2), (), None))
+        self.max_steps = max(RUN_STEPS, DEPTH_FACTOR * result.stats.depth)
+        hunt = replace(hunt, strategy="swarm", max_steps=self.max_steps)
+        sample = hunt.system(hunt.sample(hunt.nodes[-1]))
+        self.hunter = GraphHunter(GraphSystem(**vars(sample), hunt=hunt, libraries={}, warnings=()))
+        with self.hunter.guarded():
+            self.functions = handler_functions(sample.network.distinct_nodes())
+        self.recorder = Recorder(self.functions)
+        self.runs = self.steps = 0
+        self.unjudged = Counter[str]()  # by property, the runs that ended before they could tell
+
+    def run(self, first: bool, progress: Observer | None) -> None:
+        began = monotonic()
+        try:
+            with self.hunter.guarded():
+                while self.runs < LEAST_RUNS or self.has_budget(monotonic() - began):
+                    if not self.names or (first and self.has_violation()):
+                        return
+                    check_interrupt()
+                    self.hunter.count_run()
+                    with gc_disabled():
+                        run = recorded(self.recorder, self.hunter.launched, self.next_run)
+                    self.record(run)
+                    if progress is not None:
+                        progress(self.snapshot(monotonic() - began))
+        finally:
+            self.recorder.stop_monitoring()
+
+    def has_budget(self, seconds: float) -> bool:
+        is_spent = self.runs >= MOST_RUNS or self.steps >= STEP_BUDGET
+        return not is_spent and has_seconds_left(SPARE_RUNS * seconds / self.runs)
+
+    def has_violation(self) -> bool:
+        return any(p.required and p.failed and p.trace for p in self.result.properties.values())
+
+    def snapshot(self, seconds: float) -> Progress:
+        stats = self.result.stats
+        share = max(self.runs / MOST_RUNS, min(self.runs / LEAST_RUNS, self.steps / STEP_BUDGET))
+        task = f"run {self.runs:,} with real values"
+        counts = stats.states, stats.transitions, 0, stats.depth
+        return Progress(*counts, stats.seconds + seconds, task=task, share_done=min(1, share))
+
+    def next_run(self, launcher: Launcher) -> FastRun:
+        hunt = self.hunter.hunt
+        rng = Random(self.runs)
+        graph, network, _ = hunt.draw_network(hunt.nodes, rng)
+        launcher = launcher.with_real_draws().judging(is_exact=True)
+        launcher.selected = (*self.names, NO_EXCEPTION)  # a refuted property would end each run
+        return self.hunter.fast.random_run(launcher.start(network, graph, rng), self.runs, rng)
+
+    def record(self, run: FastRun) -> None:
+        """Count a run, and take the verdicts of the goals and failures that are new in it."""
+        hunt = self.hunter.hunt
+        self.runs += 1
+        self.steps += run.length
+        self.unjudged.update({*run.unchecked, *run.relapsing})
+        for name in sorted(run.reached.intersection(self.names)):
+            self.decide(name, confirm_goal(hunt.system(run.graph), run, name, hunt.strategy)[name])
+        for name in dict.fromkeys(each.property for each in run.failures):
+            if name in self.names:
+                finding = self.hunter.confirm(self.hunter.shrink(run.led_by(name)))
+                self.decide(name, self.verdict_of(finding))
+
+    def decide(self, name: str, prop: PropertyResult) -> None:
+        self.names.remove(name)
+        properties = {**self.result.properties, name: prop}
+        if prop.failure is not None:  # a run ends at an exception, and so shows nothing beyond it
+            others = (other for other in self.names if other in properties)
+            properties |= {n: replace(properties[n], excludes_exceptions=True) for n in others}
+        self.result = replace(self.result, properties=properties)
+
+    def concluded(self) -> Result:
+        """Return the result, in which the runs bound each verdict that they have left standing."""
+        result = replace(self.result, unreached=tuple(self.unreached()))
+        if self.runs < LEAST_RUNS:
+            return unconfirmed(result, "the runs with real values ended at a violation")
+        untried = untried_values(result.warnings)
+        values = " and ".join(dict.fromkeys(untried.values()))
+        judged = {n: self.runs - self.unjudged[n] for n in self.names if self.unjudged[n]}
+        runs = RealRuns(values, self.runs, self.max_steps, judged)
+        bounds = " and ".join(filter(None, [result.stats.bounds, f"the tried {values}"]))
+        bounded = {n: replace(result[n], bounds=bounds) for n in result if n in self.names}
+        return replace(
+            result,
+            properties={**result.properties, **bounded},
+            stats=replace(result.stats, bounds=bounds, real_runs=runs),
+            warnings=tuple(dict.fromkeys(self.warnings(runs))),
+        )
+
+    def warnings(self, runs: RealRuns) -> Iterator[CodedWarning]:
+        """Yield the warnings of the search and of the runs. A settled doubt becomes a note."""
+        untried = untried_values(self.result.warnings)
+        for each in self.result.warnings:
+            if each not in untried or not each.is_doubt:
+                yield each
+                continue
+            yield CodedWarning(Code.PARTLY_TRIED, each, each.subject)
+            for name in runs.mostly_unjudged():
+                text = f"most runs with real values ended before they could judge {name}, and"
+                yield CodedWarning(each.code, f"{text} {each}", name)
+        # Code that only the runs reach may be impure. But the search has tried the orders of sets.
+        known = {each.label for each in self.result.warnings}
+        for each in self.hunter.warnings():
+            if each.is_doubt and each.label not in known and each.code not in SKIPPED_ORDERS:
+                yield each
+
+    def unreached(self) -> Iterator[Unreached]:
+        if self.recorder.has_gaps:
+            return iter(self.result.unreached)
+        missed = [*missed_ranges(self.functions, self.recorder)]
+        return left_unreached(self.result.unreached, missed)

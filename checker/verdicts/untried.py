@@ -1,0 +1,24 @@
+"""Tell from a search's warnings which kinds of value it has tried only in part.
+
+Such a search goes on with *real runs*: random runs in which the nodes get real values. See
+`hunts/networks/real_runs.py`. A warning is recognized by its code and subject, since nothing else
+survives a checkpoint or a search on Spark.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from roamcheck.nodes.warning_codes import Code, CodedWarning
+
+# For each code and subject of such a warning, the values that are left out. If the code is that of
+# a doubt, the runs settle the doubt.
+UNTRIED: dict[tuple[Code, str | None], str] = {
+    (Code.PARTLY_TRIED, "random"): "random values",
+    (Code.UNEXPLORED_RANDOM, "random"): "random values",
+}
+
+
+def untried_values(warnings: Iterable[CodedWarning]) -> dict[CodedWarning, str]:
+    """Return the warnings that call for real runs, each with the values that it is about."""
+    return {each: kind for each in warnings if (kind := UNTRIED.get((each.code, each.subject)))}

@@ -12,6 +12,7 @@ from roamcheck.model.support.format_versions import parse_release, version_of
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.learned import (
     FORMER,
+    FORMER_DRAWS,
     FORMER_SETS,
     FORMER_SOCKETS,
     BehaviourSetting,
@@ -75,6 +76,8 @@ def with_former_runtime(header: Mapping[str, Any], runtime: Runtime, learned: Le
     """Return `learned`, plus the settings that make `runtime` act as in the trace's release."""
     if "built_sets" not in header:  # up to release 0.5, and with programs up to 0.16
         learned |= Learned(runtime_settings={FORMER_SETS: 1})
+    if version_of(header["format"]) < 7:  # up to release 0.17
+        learned |= Learned(runtime_settings={FORMER_DRAWS: 1})
     features: list[SettingKey] = [("", name) for name in CHANGED_FEATURES]
     settings = {key: FORMER for key in features if key not in learned.runtime_settings}
     if predates_summaries(header):  # up to release 0.4, any dial reached any listener

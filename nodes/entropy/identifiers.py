@@ -26,9 +26,11 @@ VARIANT = 0b10 << 62  # of RFC 9562
 
 
 def random_bytes(draws: Draws, size: int, flags: int = 0) -> bytes:
-    """Return fresh bytes in place of `os.urandom` and the like. `flags` is ignored."""
+    """Replace `os.urandom` and the like. Over two bytes are fresh. `flags` is ignored."""
     if operator.index(size) < 0:
         raise ValueError("negative argument not allowed")
+    if 0 < size <= 2 and draws.is_short(256**size):
+        return draws.within(bytes(size), b"\xff" * size, b"\x80".ljust(size, b"\0"))
     return draws.fresh_bytes(size)
 
 

@@ -98,3 +98,13 @@ def test_trace_of_a_program_replays_in_the_order_of_its_hash_seed():
     command = "replay", SETS / "looper.undecided.jsonl", "--model", f"{SETS / 'sets.py'}:looper"
     done = subprocess.run([sys.executable, "-m", "roamcheck", *command], capture_output=True)
     assert (done.returncode, b"picked='z'" in done.stdout) == (0, True)
+
+
+@pytest.mark.parametrize("kind", ["node", "program"])
+def test_trace_replays_with_the_values_that_its_release_tried_for_draws(kind, tmp_path):
+    folder = Path(__file__).parent / "samples" / "0.17.0" / "draws"
+    model = f"{folder / 'short.py'}:{kind}"
+    trace = replay(folder / f"{kind}.jsonl", model)
+    assert (trace.property, trace.warnings) == ("never_zero", ())
+    (tmp_path / "again.jsonl").write_text(trace.dumps())
+    assert replay(tmp_path / "again.jsonl", model).length == trace.length

@@ -83,11 +83,13 @@ FOUND = [
     "self.bad = self.is_low(random.random())",
     "self.bad = 0.1 < random.Random(os.urandom(8)).random() < 0.2",
     "items = [1, 2, 3]\nrandom.shuffle(items)\nself.bad = items == [2, 3, 1]",
+    "self.bad = choice([*range(500)]) == 107",
+    "self.bad = random.getrandbits(16) == 4711",
+    "self.bad = random.getrandbits(16) == random.getrandbits(16)",
 ]
 NOT_PASSED = [
     "self.bad = TABLE[random.randrange(40)] == 107",
     "self.bad = random.randrange(1000) % 97 == 11",
-    "self.bad = choice([*range(500)]) == 107",
     "self.bad = {17: True}.get(random.randrange(100), False)",
     "self.bad = not random.randrange(1, 100) & 31",
     "match percent():\n    case 11:\n        self.bad = True",
@@ -109,6 +111,11 @@ PASSED = [
     "key = random.getrandbits(32)\nself.sent = {key: 1}\nself.bad = not self.sent[key]",
     "self.bad = random.randrange(2**32) == 0",
     "self.port = randint(1024, 65535)",
+    "self.n = random.getrandbits(16)\nself.bad = (self.n + 1) % 65536 == self.n",
+    "n = randint(0, 65535)\nsent = {n: (n + 1) & 0xFFFF}\nself.bad = [*sent][0] != n",
+    "a, b = (bytes(random.getrandbits(8) for _ in range(8)) for _ in 'ab')\nself.bad = a == b",
+    "self.bad = 1 / random.expovariate(1) < 0",
+    "self.bad = 1 / random.gauss(0, 1) == 0",
     "self.bad = random.Random(7).random() != random.Random(7).random()",
     "print(f'{random.random():.2f}')",
 ]
@@ -126,6 +133,25 @@ PASSED = [
 def test_the_verdict_on_a_draw(tmp_path, kind, body, codes):
     result = roamcheck.check(written(tmp_path, body, kind))
     assert result.exit_code in codes, result.warnings
+
+
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("end", [0, 1])
+@pytest.mark.parametrize(
+    ("draw", "ends"),
+    [
+        ("randint(3, 9_000)", (3, 9_000)),
+        ("randint(1024, 65_535)", (1024, 65_535)),
+        ("random.getrandbits(8)", (0, 255)),
+        ("random.getrandbits(16)", (0, 65_535)),
+        ("int.from_bytes(os.urandom(2))", (0, 65_535)),
+    ],
+)
+def test_the_search_tries_each_end_of_a_wide_range(tmp_path, kind, draw, ends, end):
+    # The list hides the comparison from `decisions.py`, which would find the constant by itself.
+    result = roamcheck.check(written(tmp_path, f"self.bad = [{draw}] == [{ends[end]}]", kind))
+    assert result.exit_code is ExitCode.VIOLATED
+    assert "draw seed" not in result["fine"].trace.dumps()  # it was no lucky real run
 
 
 @pytest.mark.parametrize("seed", ["time.time()", "time.time_ns()", "str(time.time())"])

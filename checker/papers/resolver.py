@@ -85,6 +85,8 @@ def resolve_protocol(
         require_applicable(base, values, has_heartbeats)
     except ValueError as error:
         raise UsageError(str(error)) from None
+    if variant is not None and values.custody == "on":
+        variant.require_no_own_returns()
     return replace(resolved, readings=values)
 
 

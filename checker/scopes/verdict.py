@@ -94,6 +94,8 @@ class ScopesStats(Stats):
             tested = ", each tested on every handler call" if self.has_tested_reductions else ""
             line = f"reductions that merge equivalent states{tested}: {', '.join(self.reductions)}"
             lines.append(coverage_line("reduced", line))
+        if self.real_runs is not None:
+            lines.append(self.real_runs.fact())
         advice = self.diagnosis.facts() if self.diagnosis else ()
         return [*lines, *self.collision_facts(), *self.notes, *advice]
 

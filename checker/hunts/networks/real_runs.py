@@ -9,7 +9,10 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import nullcontext
+from copy import copy
 from dataclasses import replace
+from functools import partial
 from random import Random
 from time import monotonic
 
@@ -49,6 +52,9 @@ MOST_RUNS = 1_000
 STEP_BUDGET = 25_000  # no run beyond `LEAST_RUNS` begins after this many steps in all
 # A run may take this many steps, or `DEPTH_FACTOR` times the depth of the search if that is more.
 RUN_STEPS, DEPTH_FACTOR = 200, 4
+# A run that is cut with a liveness property open may be the failing one, so it is repeated with
+# these multiples of its steps.
+EXTENSIONS = 4, 16, 64
 SPARE_RUNS = 20  # the runs end while `--seconds` still leaves time for this many
 
 
@@ -86,6 +92,11 @@ def unconfirmed(result: Result, why: str) -> Result:
     return replace(result, properties={**result.properties, **unknown}).doubted(why)
 
 
+def left_open(run: FastRun) -> set[str]:
+    """Return the liveness properties on which a run has ended without an answer."""
+    return {*run.unchecked, *run.relapsing}
+
+
 class Runner:
     """Makes the real runs of one check. `result` has the verdicts that they have changed so far."""
 
@@ -113,6 +124,8 @@ class Runner:
         self.recorder = Recorder(self.functions)
         self.runs = self.steps = 0
         self.unjudged = Counter[str]()  # by property, the runs that ended before they could tell
+        self.judged = set[str]()  # the properties that some run has judged
+        self.endless = set[str]()  # the properties that even a longest run has left open
 
     def run(self, first: bool, progress: Observer | None) -> None:
         began = monotonic()
@@ -121,11 +134,7 @@ class Runner:
                 while self.runs < LEAST_RUNS or self.has_budget(monotonic() - began):
                     if not self.names or (first and self.has_violation()):
                         return
-                    check_interrupt()
-                    self.hunter.count_run()
-                    with gc_disabled():
-                        run = recorded(self.recorder, self.hunter.launched, self.next_run)
-                    self.record(run)
+                    self.record(self.next_run())
                     if progress is not None:
                         progress(self.snapshot(monotonic() - began))
         finally:
@@ -145,20 +154,36 @@ class Runner:
         counts = stats.states, stats.transitions, 0, stats.depth
         return Progress(*counts, stats.seconds + seconds, task=task, share_done=min(1, share))
 
-    def next_run(self, launcher: Launcher) -> FastRun:
-        hunt = self.hunter.hunt
+    def next_run(self) -> FastRun:
+        self.hunter.count_run()
+        for factor in 1, *EXTENSIONS:
+            check_interrupt()
+            with gc_disabled():
+                work = partial(self.run_of, factor * self.max_steps)
+                run = recorded(self.recorder, self.hunter.launched, work)
+            self.steps += run.length
+            is_cut = run.is_out_of_steps or run.relapsing
+            if not is_cut or left_open(run) <= self.endless:
+                return run
+        self.endless |= left_open(run)
+        return run
+
+    def run_of(self, max_steps: int, launcher: Launcher) -> FastRun:
+        fast = copy(self.hunter.fast)
+        hunt = fast.hunt = replace(fast.hunt, max_steps=max_steps)
         rng = Random(self.runs)
         graph, network, _ = hunt.draw_network(hunt.nodes, rng)
         launcher = launcher.with_real_draws().judging(is_exact=True)
+        launcher.imports = nullcontext  # `run` has entered them
         launcher.selected = (*self.names, NO_EXCEPTION)  # a refuted property would end each run
-        return self.hunter.fast.random_run(launcher.start(network, graph, rng), self.runs, rng)
+        return fast.random_run(launcher.start(network, graph, rng), self.runs, rng)
 
     def record(self, run: FastRun) -> None:
         """Count a run, and take the verdicts of the goals and failures that are new in it."""
         hunt = self.hunter.hunt
         self.runs += 1
-        self.steps += run.length
-        self.unjudged.update({*run.unchecked, *run.relapsing})
+        self.unjudged.update(left_open(run))
+        self.judged |= run.judged - left_open(run)
         for name in sorted(run.reached.intersection(self.names)):
             self.decide(name, confirm_goal(hunt.system(run.graph), run, name, hunt.strategy)[name])
         for name in dict.fromkeys(each.property for each in run.failures):
@@ -203,6 +228,10 @@ class Runner:
             for name in runs.mostly_unjudged():
                 text = f"most runs with real values ended before they could judge {name}, and"
                 yield CodedWarning(each.code, f"{text} {each}", name)
+        for name in filter((self.endless & self.judged).__contains__, self.names):
+            steps = EXTENSIONS[-1] * self.max_steps
+            text = f"some runs with real {runs.values} settle {name}, but one had not after"
+            yield CodedWarning(Code.UNEXPLORED_RANDOM, f"{text} {steps:,} steps", name)
         # Code that only the runs reach may be impure. But the search has tried the orders of sets.
         known = {each.label for each in self.result.warnings}
         for each in self.hunter.warnings():

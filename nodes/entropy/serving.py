@@ -12,9 +12,9 @@ from typing import Any
 from roamcheck.nodes.guards.reachability import GLOBAL_RANDOM
 from roamcheck.nodes.support.redirection import Redirections, native_change, unredirected
 
-from .draws import RUNNING, Draws
 from .generators import NATIVE_METHODS, generator_changes
 from .identifiers import call_function, random_bytes, uuid_changes
+from .timer_lengths import NodeDraws, listed_with_ranges
 
 
 @cache
@@ -32,9 +32,15 @@ def redirections() -> Redirections:
 
 def with_draws(effects: Any, function: Callable[..., Any], *arguments: Any) -> Any:
     """Return `function(*arguments)`, which makes the handler call that `effects` records."""
-    outer, RUNNING.draws = RUNNING.draws, Draws(effects)
+    draws = NodeDraws(effects, effects.forced_draws)
+    effects.wide_draws = draws.wide
+    if draws.seed and hasattr(type(effects.node), "timers"):
+        effects.after_handler = draws.renew_listed_lengths
     try:
-        with redirections():
-            return function(*arguments)
+        with draws.running(), redirections():
+            result = function(*arguments)
+            if draws.is_listing:
+                return listed_with_ranges(draws, partial(function, *arguments), result)
+            return result
     finally:
-        RUNNING.draws = outer
+        effects.after_handler = None  # a reference cycle would keep the node alive

@@ -18,6 +18,7 @@ from roamcheck.checker.verdicts.verdict import Unconfirmed
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.support.records import record
+lazy from roamcheck.checker.counterexamples.traces.lassos import drawn_timers_in_cycle
 
 lazy from .replay import build_trace
 
@@ -68,7 +69,8 @@ class Announcer:
 
     def add(self, violation: EarlyViolation) -> None:
         """Queue a violation that has been replayed, unless its property already has one."""
-        if self.is_wanted(violation.name):
+        # A cycle with drawn timers is judged only after the search; see `core/drawn_timers.py`.
+        if self.is_wanted(violation.name) and not drawn_timers_in_cycle(violation.trace):
             self.confirmed.add(violation.name)
             self.waiting.append(violation)
 

@@ -135,6 +135,12 @@ def test_the_verdict_on_a_draw(tmp_path, kind, body, codes):
     assert result.exit_code in codes, result.warnings
 
 
+def test_real_runs_settle_a_decision_with_many_outcomes(tmp_path):
+    result = roamcheck.check(written(tmp_path, "self.bad = (randint(0, 255) + 1) % 256 > 255"))
+    assert result.exit_code is ExitCode.HOLDS
+    assert result.stats.real_runs is not None
+
+
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("end", [0, 1])
 @pytest.mark.parametrize(

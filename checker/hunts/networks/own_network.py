@@ -28,6 +28,7 @@ from roamcheck.checker.hunts.sampling.search import search_system
 from roamcheck.checker.support.options import DEFAULT_RUN_LENGTH, MAX_RUNS, require_integer
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.verdicts.untried import untried_values
 from roamcheck.checker.verdicts.verdict import Reachable, Unconfirmed
 from roamcheck.nodes.errors import ModelError, UsageError
 from roamcheck.nodes.values.set_order import AgreeingOrders
@@ -210,6 +211,6 @@ class OwnNetworkSearch(GraphSearch):
         if self.has_timed_nodes and sampled.exit_code is not ExitCode.VIOLATED:
             return []
         signs = [sign for each in ASSUMPTIONS for sign in each.signs(sampled.warnings)]
-        labels = {each.label for each in (*known, *signs)}
+        labels = {each.label for each in (*known, *signs, *untried_values(sampled.warnings))}
         new = (each for each in sampled.warnings if each.label not in labels)
         return [each for each in new if not isinstance(each, AgreeingOrders)]

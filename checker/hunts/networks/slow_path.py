@@ -38,6 +38,7 @@ from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.checker.verdicts.verdict import Reachable, Violated
 from roamcheck.model.network import ALL
 from roamcheck.nodes.errors import ModelError, ReplayMismatch, RoamcheckError, UsageError
+from roamcheck.nodes.learned import NOTHING_LEARNED
 from roamcheck.nodes.values.set_order import AgreeingOrders
 from roamcheck.nodes.violation import Violation
 from roamcheck.nodes.warning_codes import CodedWarning
@@ -61,6 +62,7 @@ class SearchOrigin(NamedTuple):
     seed: int
     tries: int  # how many forward runs deviate from the default schedule
     selected: tuple[str, ...]
+    draw_seed: int = 0  # see `nodes/entropy/draws.py`
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -88,6 +90,7 @@ class SearchedRun(HuntRun):
     refusals: tuple[Refusal, ...] = ()
     # These are as in `ForwardReport`.
     is_natural: bool = False
+    has_wide_draws: bool = False
     unfired_timer: int = 0
     caveats: Mapping[str, CodedWarning] = field(default_factory=dict)
     # For each warning that something never happens, such as a next hop, whether the run refutes it.
@@ -101,9 +104,13 @@ class SearchedRun(HuntRun):
         return self.transitions
 
 
-def search_graph(hunt: NetworkHunt, graph: Graph, seed: int, tries: int = 1) -> SearchedRun:
+def search_graph(
+    hunt: NetworkHunt, graph: Graph, seed: int, tries: int = 1, draw_seed: int = 0
+) -> SearchedRun:
     system = system_for(hunt, graph)
-    origin = SearchOrigin(seed, tries, hunt.selected)
+    if draw_seed:
+        system = system.with_learned(NOTHING_LEARNED.with_draw_seed(draw_seed))
+    origin = SearchOrigin(seed, tries, hunt.selected, draw_seed)
     runs = HuntHooks.of(system.runtime).forward_runs(system, hunt.strategy, hunt.max_steps)
     if runs is None or (report := runs.run(seed, tries)) is None:
         return sampled_run(hunt, system.builder(), graph, origin)
@@ -121,6 +128,7 @@ def search_graph(hunt: NetworkHunt, graph: Graph, seed: int, tries: int = 1) -> 
         unchecked=report.unchecked,
         is_out_of_steps=report.is_out_of_steps,
         is_natural=report.is_natural,
+        has_wide_draws=report.has_wide_draws,
         unfired_timer=report.unfired_timer,
         caveats=report.caveats,
         claims=report.claims,
@@ -236,8 +244,8 @@ def result_of_failures(hunt: NetworkHunt, run: SearchedRun) -> Result:
     """
     confirm = run.confirm
     if confirm is None:
-        seed, tries, selected = run.origin
-        again = search_graph(replace(hunt, selected=selected), run.graph, seed, tries)
+        seed, tries, selected, draw_seed = run.origin
+        again = search_graph(replace(hunt, selected=selected), run.graph, seed, tries, draw_seed)
         if again.confirm is None or {*again.failures} != {*run.failures}:
             raise ReplayMismatch("a run failed in a worker, but not when it was repeated")
         confirm = again.confirm
@@ -261,9 +269,10 @@ def shrink_by_searches(hunt: NetworkHunt, run: SearchedRun) -> SearchedRun:
 
     def search(graph: Graph) -> tuple[SearchedRun | None, int]:
         try:
-            found = search_graph(hunt, graph, next(seeds), tries).led_by(wanted.property)
+            found = search_graph(hunt, graph, next(seeds), tries, run.origin.draw_seed)
         except ModelError, UsageError:  # the model need not work on a graph that no seed draws
             return None, 0
+        found = found.led_by(wanted.property)
         is_alike = any(
             each.kind() == wanted.kind() and each.is_suspected <= wanted.is_suspected
             for each in found.failures

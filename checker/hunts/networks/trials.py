@@ -105,7 +105,8 @@ class TryingHunter(GraphHunter):
         If the run still fails, the trial has come upon an ordinary violation.
         """
         if isinstance(trial, SearchedRun):
-            return search_graph(self.hunt, trial.graph, trial.origin.seed, trial.origin.tries)
+            seed, tries, _, draw_seed = trial.origin
+            return search_graph(self.hunt, trial.graph, seed, tries, draw_seed)
         return self.fast.like(trial).follow(trial.graph, [*filter(is_usual, trial.steps)], None)
 
     def trace_of(self, doubt: Doubt) -> Trace | None:
@@ -135,7 +136,12 @@ def trial_of(
     graph = usual.graph
     if why_not_fast(hunter.hunt.network(graph)) is not None:  # it has programs
         # A try of theirs is several runs, unless it only cuts a step short.
-        return search_graph(hunter.hunt, graph, seed, tries if assumption == ATOMIC_HANDLERS else 1)
+        assert isinstance(usual, SearchedRun)
+        tries = tries if assumption == ATOMIC_HANDLERS else 1
+        return search_graph(hunter.hunt, graph, seed, tries, usual.origin.draw_seed)
+    if isinstance(usual, FastRun):  # its steps need its random values
+        launcher = copy(launcher)
+        launcher.draw_seed = usual.draw_seed
     for number in range(seed + 1, seed + 1 + tries):
         rng = Random(f"trial {seed} {number}")
         running = launcher.start(hunter.hunt.network(graph), graph, rng)

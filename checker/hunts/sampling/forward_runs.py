@@ -29,6 +29,7 @@ class ForwardReport:
     unchecked: tuple[str, ...]  # the properties that the last run ended too early to judge
     is_out_of_steps: bool
     reached: frozenset[str]
+    has_wide_draws: bool  # see `Guards`
     unfired_timer: int  # microseconds of the longest timer that never ended in the natural run
     warnings: tuple[CodedWarning, ...]
     caveats: Mapping[str, CodedWarning]  # Each caveat has the same key on every network.

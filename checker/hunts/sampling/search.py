@@ -6,9 +6,12 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from math import ceil
 from pathlib import Path
+from random import Random
 from time import monotonic
 
+from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.refinement import Refinement
 from roamcheck.checker.core.results.assembly import (
     failure_of,
@@ -38,6 +41,7 @@ from roamcheck.checker.verdicts.verdict import LIVENESS_KINDS, Mistimed, Unknown
 from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.model.support import formats
 from roamcheck.nodes.guards.barrier import as_callback
+from roamcheck.nodes.learned import NOTHING_LEARNED, new_draw_seed
 
 from . import random_walks
 from .evidence import Evidence
@@ -45,6 +49,8 @@ from .live_runs import Ending, LiveRuns, Memory, live_runs, sampling_of
 from .sampler import NeedsGraph, RunLedger, Sampler, SamplingProgress, StopSampling
 from .strategy import Runs
 lazy from . import hypothesis_guide
+
+REAL_SHARE = 1 / 16  # the runs that `with_real_draws` adds, per earlier run
 
 
 def search_system(
@@ -79,11 +85,62 @@ def search_system(
                 builder, options, memory, progress=progress, on_violation=on_violation
             )
             result = memory.sampling.completed(found)
+            if has_wide_draws(builder) and not builder.system.learned.draw_seed:
+                result = with_real_draws(result, system, options)
     except KeyboardInterrupt as interrupt:
         if result is None:
             raise
         return stopped_by(result, interrupt)
     return result
+
+
+def has_wide_draws(builder: ModelBuilder) -> bool:
+    """Return whether the builder's nodes have made a draw whose values were not all options."""
+    nodes = builder.class_nodes if isinstance(builder, NetworkBuilder) else None
+    return nodes is not None and nodes.guards.has_wide_draws
+
+
+def with_real_draws(result: Result, system: System, options: SamplingOptions) -> Result:
+    """Follow runs that have found no failure by runs with real random values.
+
+    Return `result` with their counts, and with the violations of the first that fails. Each has a
+    draw seed of its own, and thus needs a new build of the model. So they are few.
+    """
+    if result.stats.interrupted or any(result[name].failed for name in (*result, NO_EXCEPTION)):
+        return result
+    builder = system.builder()
+    assert isinstance(builder, NetworkBuilder)
+    unseeded = builder.system
+    rng = Random(f"draws {options.seed}")
+    strategy = "random" if options.strategy == "random" else "swarm"
+    one_run = replace(options, strategy=strategy, examples=1, database=None, deviates=False)
+    stats = result.stats
+    began = monotonic() - stats.seconds
+    for _ in range(ceil(stats.examples * REAL_SHARE)):
+        if options.seconds is not None and stats.seconds >= options.seconds:
+            break
+        seed = new_draw_seed(rng)
+        builder.system = unseeded.with_learned(NOTHING_LEARNED.with_draw_seed(seed))
+        builder.discard_model()
+        real = search_system(system, replace(one_run, seed=seed, compare=0), builder=builder)
+        stats = replace(
+            stats,
+            examples=stats.examples + real.stats.examples,
+            transitions=stats.transitions + real.stats.transitions,
+            interrupted=real.stats.interrupted,
+            seconds=monotonic() - began,
+        )
+        violated = {
+            name: replace(prop, discovery=replace(prop.discovery, example=stats.examples))
+            for name, prop in real.properties.items()
+            if isinstance(prop.verdict, Violated) and prop.discovery
+        }
+        if violated or real.disagreements:
+            properties = {**result.properties, **violated}
+            return replace(real, properties=properties, stats=stats, engine=result.engine)
+        if stats.interrupted:
+            break
+    return replace(result, stats=stats)
 
 
 def search_with(

@@ -28,7 +28,7 @@ from roamcheck.checker.executions.monitor import INVARIANTS
 from roamcheck.checker.hunts.sampling.forward_runs import ForwardReport
 from roamcheck.checker.hunts.sampling.live_runs import fails_to_start
 from roamcheck.checker.hunts.sampling.sampler import NeedsGraph, RunLedger
-from roamcheck.checker.hunts.sampling.search import with_discoveries
+from roamcheck.checker.hunts.sampling.search import has_wide_draws, with_discoveries
 from roamcheck.checker.support.halving import blocks
 from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
@@ -40,6 +40,7 @@ from roamcheck.model.compiler.faults.common_clock import LONGEST_SECONDS
 from roamcheck.model.compiler.network_compiler import NetworkCompiler
 from roamcheck.model.interface import Model, Property, PropertyKind, Value
 from roamcheck.nodes.errors import HandlerError
+from roamcheck.nodes.learned import NOTHING_LEARNED
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.unconfirmed import UnconfirmedFailure, UnconfirmedFailures
@@ -118,6 +119,10 @@ class ProgramHunt:
     def __init__(self, system: NetworkSystem, strategy: str, max_steps: int | None) -> None:
         self.builder = HuntBuilder(system)
         use_common_clock(self.builder)
+        if seed := system.learned.draw_seed:  # the builder has just dropped what was learned
+            self.builder.system = self.builder.system.with_learned(
+                NOTHING_LEARNED.with_draw_seed(seed)
+            )
         self.is_uniform = strategy == "random"
         self.max_steps = max_steps
         self.coverage = SearchCoverage()
@@ -259,6 +264,7 @@ class ProgramHunt:
             unchecked=tuple(unchecked),
             is_out_of_steps=last.end in PASSING and (last.is_out_of_steps or bool(unchecked)),
             reached=frozenset(self.coverage.reached),
+            has_wide_draws=has_wide_draws(self.builder),
             unfired_timer=unfired_timer(natural),
             warnings=tuple(each for each in warnings if each not in caveats.values()),
             caveats=caveats,

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext, suppress
-from dataclasses import dataclass, fields, replace
+from dataclasses import dataclass, field, fields, replace
 from time import monotonic
 
 from roamcheck import native
@@ -33,6 +33,7 @@ from roamcheck.checker.verdicts.unreached import unjudged_deadline_warnings
 from roamcheck.checker.verdicts.verdict import Holds, NotApplicable, Progress
 from roamcheck.model.compiler.layout import Channel, NodeLayout
 from roamcheck.model.interface import Model, Property, PropertyKind
+from roamcheck.nodes.entropy.measuring import DRAWS
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.guards.barrier import as_callback
 from roamcheck.nodes.warning_codes import Code, CodedWarning
@@ -146,6 +147,7 @@ class Analysis:
     progress: Observer | None
     began: float
     interrupted: bool = False  # kept here so that it survives a restart of the search
+    earlier_draws: int = field(default_factory=lambda: DRAWS.count)
 
     def attempt(self, model: Model, layout: NodeLayout) -> list[ProbabilityResult]:
         if self.builder.system.learned.clock_readers:
@@ -153,6 +155,7 @@ class Analysis:
                 "probability cannot take a model that reads a clock, whose states never repeat;"
                 " estimate the probability with `simulate --loss`"
             )
+        self.refuse_draws()
         skipped = self.skipped(model)
         # Resume the previous search if the rebuilt model has only gained steps.
         context = self.builder.context
@@ -183,6 +186,14 @@ class Analysis:
             )
             for loss, row, needed in zip(self.losses, run.table, run.needed_losses, strict=True)
         ]
+
+    def refuse_draws(self) -> None:
+        """Raise UsageError if a node has drawn, since the search treats that as a free choice."""
+        if DRAWS.count != self.earlier_draws:
+            raise UsageError(
+                "probability cannot take a model that draws random values, since it weighs only"
+                " losses; estimate the probability with `simulate --loss`, or use self.choose"
+            )
 
     def skipped(self, model: Model) -> dict[str, str]:
         """Return, by name, why a property gets no probability.
@@ -272,6 +283,7 @@ class AnalysisRun:
                 return
             overdue = 4 * due_work  # one layer alone can be infinite
             search.explore_layer(overdue, limit, self.analysis.progress)
+            self.analysis.refuse_draws()
             work = search.work
             widest = max(widest, len(search.next_layer))
             # If the layers shrink, put off the test for stopping early. The search will probably

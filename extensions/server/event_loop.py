@@ -31,6 +31,7 @@ from roamcheck.model.runtime.faults import latency_range
 from roamcheck.model.runtime.log import RAISED, NodeConfig
 from roamcheck.model.runtime.node import NodeRunner, StepOutput, timer_ranges
 from roamcheck.model.runtime.object_codec import network_codec
+from roamcheck.nodes.entropy.measuring import run_draw_seed
 from roamcheck.nodes.errors import HandlerError, ModelError
 from roamcheck.nodes.sends import Close
 from roamcheck.nodes.support.quoting import printable, show
@@ -236,7 +237,8 @@ class NodeLoop(ABC):
             while self.initial_sends and not self.is_paused:
                 self.send(*self.initial_sends.popleft())
             if self.node.needs_launch and not self.is_paused:
-                self.apply(self.node.launch(self.rng, self.config.uses_stubs))
+                draw_seed = run_draw_seed(self.run) if self.run else 0
+                self.apply(self.node.launch(self.rng, self.config.uses_stubs, draw_seed))
             return None if self.has_raised else action(*arguments)
         except Exception as error:
             self.report_error(error)

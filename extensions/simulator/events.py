@@ -12,6 +12,7 @@ so all runs can share it.
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -78,6 +79,7 @@ class EventTable:
         self.clock_readers = (
             layout.learned.clock_readers if isinstance(layout, NetworkLayout) else 0
         )
+        self.has_draw_seed = isinstance(layout, NetworkLayout) and bool(layout.learned.draw_seed)
         # `idle_step` is the step that advances time while nothing is pending. Only models that read
         # the clock need it.
         has_idle_step = NOBODY < self.clock_readers < LIVENESS and self.tick
@@ -147,12 +149,19 @@ class EventTable:
 
     def durations(self, node: Any) -> Mapping[str, Span]:
         """Return the range of seconds of each timer that a node's state lists."""
-        if self.tick:  # use the durations that the model has rounded to ticks
-            return {name: (low * self.tick, high * self.tick) for name, low, high in node.clocks}
-        try:
-            return timer_ranges(self.layout, node)
-        except HandlerError:  # the node's timeout step will raise this error, without delay
-            return {}
+        exact: Mapping[str, Span] = {}
+        if not self.tick or self.has_draw_seed:
+            with suppress(HandlerError):  # the node's timeout step will raise it, without delay
+                exact = timer_ranges(self.layout, node)
+        if not self.tick:
+            return exact
+        spans = {}
+        for name, *ticks in node.clocks:
+            # The model has rounded each duration to ticks. A drawn one may lie between them.
+            low, high = (count * self.tick for count in ticks)
+            least, most = (min(max(end, low), high) for end in exact.get(name, (low, high)))
+            spans[name] = least, most
+        return spans
 
     def restarted_timers(self, agenda: Agenda, index: int) -> list[Timer]:
         """Return the running timers that a step resets. A node's restart resets all its timers."""

@@ -73,12 +73,17 @@ class RandomTapes:
 class LiveSnapshot(Snapshot):
     """The state of a mutable node in a real or simulated run, where each handler call runs once."""
 
+    may_draw = False
+
     @abstractmethod
-    def launch(self, rng: RandomSource, uses_stubs: bool, readings: list[Reading]) -> LiveSnapshot:
+    def launch(
+        self, rng: RandomSource, uses_stubs: bool, readings: list[Reading], draw_seed: int
+    ) -> LiveSnapshot:
         """Build a new object, and return its state after `__init__`.
 
         `rng` makes its random choices. With `uses_stubs`, the functions that its class replaces
         during a check are replaced here too. What it reads from clocks is appended to `readings`.
+        `draw_seed` gives the values of its draws.
         """
 
 
@@ -116,6 +121,13 @@ def node_classes(layout: NodeLayout) -> set[Any]:
     """Return the subclasses of `Node` that a network uses."""
     initial = layout.initial_nodes if isinstance(layout, NetworkCompiler) else []
     return {node.kind for nodes in initial for node in nodes.values() if isinstance(node, Snapshot)}
+
+
+def may_draw(layout: NodeLayout) -> bool:
+    """Return whether the code of a real run's nodes names a source of random values."""
+    initial = layout.initial_nodes if isinstance(layout, NetworkCompiler) else []
+    nodes = (node for each in initial for node in each.values())
+    return any(isinstance(node, LiveSnapshot) and node.may_draw for node in nodes)
 
 
 def stub_names(layout: NodeLayout) -> tuple[str, ...]:

@@ -108,15 +108,15 @@ class NodeRunner:
         self.readings: list[Reading] = []  # the clock values that were read since the last step
         self.has_read_clock = False
 
-    def launch(self, rng: RandomSource, uses_stubs: bool) -> StepOutput:
+    def launch(self, rng: RandomSource, uses_stubs: bool, draw_seed: int = 0) -> StepOutput:
         """Construct a mutable node, call its `start`, and return the output of that step.
 
         The model's initial state comes after `start`, so only the clock values read are logged.
         `rng` makes the node's random choices. With `uses_stubs`, the functions that its class
-        replaces during a check are replaced here too.
+        replaces during a check are replaced here too. `draw_seed` gives the values of its draws.
         """
         self.needs_launch = False
-        node = self.state.node.launch(rng, uses_stubs, self.readings)
+        node = self.state.node.launch(rng, uses_stubs, self.readings, draw_seed)
         self.state = replace(self.state, node=node)
         (execution,) = self.begin_step({}).call_branching(self.name, "start")
         line = self.take_readings()

@@ -20,6 +20,7 @@ from typing import Any
 from roamcheck.nodes.support.redirection import Change, code_change
 
 from .draws import Draws, current_draws
+from .measuring import DRAWS
 
 GREGORIAN_OFFSET = 0x01B21DD213814000  # from 1582 to 1970, in units of 100 ns
 VARIANT = 0b10 << 62  # of RFC 9562
@@ -31,6 +32,7 @@ def random_bytes(draws: Draws, size: int, flags: int = 0) -> bytes:
         raise ValueError("negative argument not allowed")
     if 0 < size <= 2 and draws.is_short(256**size):
         return draws.within(bytes(size), b"\xff" * size, b"\x80".ljust(size, b"\0"))
+    DRAWS.count += 1
     return draws.fresh_bytes(size)
 
 
@@ -46,6 +48,7 @@ def gregorian(version: int, draws: Draws, node: Any = None, clock_seq: Any = Non
     versions have 60 bits of time. Version 1 puts the low bits first, whereas version 6 puts the
     high bits first so that it sorts by time.
     """
+    DRAWS.count += 1
     sequence = draws.fresh_number(2**14)
     time = GREGORIAN_OFFSET + draws.nanoseconds() // 100 + draws.count
     if version == 1:
@@ -59,6 +62,7 @@ def gregorian(version: int, draws: Draws, node: Any = None, clock_seq: Any = Non
 
 def uuid7(draws: Draws) -> uuid.UUID:
     """Return a UUID of version 7: the time, the draw counter (for order), and a fresh tail."""
+    DRAWS.count += 1
     tail = draws.fresh_number(2**40)
     milliseconds = draws.nanoseconds() // 1_000_000
     return uuid.UUID(int=milliseconds << 80 | 7 << 76 | VARIANT | draws.count << 40 | tail)

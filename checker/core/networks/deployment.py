@@ -92,6 +92,8 @@ class NetworkDeployment(Deployment):
         }
         if system.network.losses != ALL:
             data |= stored_losses(system.network.losses)
+        if system.learned.draw_seed:
+            data["draw_seed"] = system.learned.draw_seed
         return LOG_MANIFEST, json.dumps(data) + "\n"
 
     def alternatives(self) -> Iterator[tuple[str, System]]:

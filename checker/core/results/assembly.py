@@ -16,7 +16,7 @@ from roamcheck.checker.verdicts.verdict import (
     NEVER_QUIESCENT,
     NO_FAIR_EXECUTION,
     NO_INITIAL_STATE,
-    SAMPLED_CLOCKS,
+    NOT_REACHED_IN_TIME,
     Counterexample,
     Exploration,
     Holds,
@@ -37,6 +37,17 @@ lazy from roamcheck.checker.counterexamples.traces.widened import ImpossibleTimi
 
 from .result import PropertyResult, Result
 lazy from .replay import Execution, build_trace
+
+# Both warnings make a check go on with real runs; see `verdicts/untried.py`. The first is a doubt
+# until then: with a tick of 1 s, `0.2 < age < 0.8` is never true.
+WHOLE_TICKS = CodedWarning(
+    Code.UNTRIED_TIMES,
+    "the search read clocks only at whole ticks, up to time_limit, and from one uptime",
+    "time",
+)
+IDLE_READINGS = CodedWarning(
+    Code.PARTLY_TRIED, "no reading of a clock decided anything, so the search left them out", "time"
+)
 
 
 def failure_of(model: Model, exploration: Exploration) -> Counterexample | None:
@@ -107,10 +118,10 @@ def make_result(
         is_clear = isinstance(verdict, Holds | HoldsWithin) or verdict == NEVER_QUIESCENT
         if is_for_hangs and is_clear and MAY_HANG in system.learned.runtime_settings:
             continue
-        if has_clocks and (
-            isinstance(verdict, Holds | Unreachable) or verdict == NO_FAIR_EXECUTION
-        ):
-            verdict = SAMPLED_CLOCKS
+        if has_clocks and isinstance(verdict, Unreachable):
+            verdict = NOT_REACHED_IN_TIME
+        if has_clocks and verdict == NO_FAIR_EXECUTION:  # time goes on, so only runs can judge it
+            verdict = Holds()
         if isinstance(verdict, Holds) and unmatched.get(name):
             verdict = Holds(unmatched[name])
         # These two verdicts mean that the bounds excluded everything, so name the bounds.
@@ -150,6 +161,10 @@ def make_result(
     vacuous = [
         CodedWarning(Code.TIGHT_BOUND, str(entry)) for entry in unreached if entry.is_vacuous
     ]
+    if stats.complete and has_clocks:
+        doubted.append(WHOLE_TICKS)
+    elif stats.complete and system.learned.has_opaque_clock:
+        doubted.append(IDLE_READINGS)
     if model is not None and doubts:
         model = replace(model, properties=tuple(p for p in declared if not p.doubt))
     return Result(
@@ -163,7 +178,6 @@ def make_result(
         unreached=unreached,
         disagreements=tuple(disagreements),
         uncovered_guards=review.uncovered_guards(),
-        doubt=SAMPLED_CLOCKS.why if has_clocks and stats.complete else None,
     )
 
 

@@ -6,6 +6,9 @@ The stages come in this order, and the check ends as soon as nothing is left to 
 2. Hulls, which prove most properties that hold.
 3. Exact zones, which confirm what the hulls have reached, and settle what they have not.
 4. Ticks again, up to the check's own limit. If all durations are short, this comes second.
+
+If readings of clocks decide anything, the time is in each state, and zones do not apply. The ticks
+then end at `CLOCK_STATES`, which bounds the verdict, and random runs at real times follow.
 """
 
 from __future__ import annotations
@@ -16,16 +19,23 @@ from time import monotonic
 from roamcheck import native
 from roamcheck.checker.core.check_network import NetworkCheck
 from roamcheck.checker.core.dispatch import TABLED
-from roamcheck.checker.core.results.assembly import stopped_by
+from roamcheck.checker.core.results.assembly import WHOLE_TICKS, stopped_by
 from roamcheck.checker.core.results.early import EarlyViolation
 from roamcheck.checker.core.results.kept import invalidates_paths
 from roamcheck.checker.core.results.result import Result
 from roamcheck.checker.support.system_memory import MemoryLimitTooLow
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.stats import ANSWERED_EARLY
-from roamcheck.checker.verdicts.verdict import NEVER_QUIESCENT, Mistimed
+from roamcheck.checker.verdicts.verdict import (
+    NEVER_QUIESCENT,
+    Exploration,
+    Holds,
+    Mistimed,
+    Unreachable,
+    is_outcome_decided,
+)
 from roamcheck.model.compiler.faults.time import Time
-from roamcheck.model.interface import Model
+from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.model.network import ALL
 from roamcheck.nodes.errors import RoamcheckError
 lazy from roamcheck.model.compiler.faults.ticks import Scale
@@ -36,6 +46,7 @@ lazy from .joining import with_proofs, with_zones
 TRIAL_STATES = 20_000
 # If no duration has more ticks, zones save few states, and each costs a hundred times as much.
 FEW_TICKS = 10
+CLOCK_STATES = 20_000  # about two seconds; a higher `max_states` of the user's replaces it
 
 
 class TimedCheck(NetworkCheck):
@@ -43,10 +54,17 @@ class TimedCheck(NetworkCheck):
 
     is_trial = False  # whether the ticks still have their first, small limit
     is_cut = False  # whether they have reached that limit
+    clock_states = CLOCK_STATES
 
     @staticmethod
     def follow_up() -> type[NetworkCheck]:
         return TimedCheck
+
+    def result(self) -> Result:
+        # A follow-up search begins at `run`, since its `max_states` is not the user's.
+        if self.full_options.max_states != self.builder.system.default_max_states:
+            self.clock_states = max(CLOCK_STATES, self.full_options.max_states or 0)
+        return super().result()
 
     def run(self) -> Result:
         began = monotonic()
@@ -101,7 +119,38 @@ class TimedCheck(NetworkCheck):
     def attempt(self, model: Model) -> Result:
         if self.is_trial and not suits_zones(self, model):
             self.end_trial()
+        if self.builder.system.learned.clock_readers:
+            most = min(self.clock_states, self.options.max_states or self.clock_states)
+            self.options = replace(self.options, max_states=most)
+            self.doubts_rest = False  # states that have the time form no cycle
         return super().attempt(model)
+
+    def replay(self, model: Model, exploration: Exploration) -> Result:
+        """Also turn the budget for clocks into a bound of the verdicts, if it ended the search."""
+        if not self.is_out_of_budget(model, exploration):
+            return super().replay(model, exploration)
+        goals = {prop.name for prop in model.properties if prop.kind is PropertyKind.REACHABILITY}
+        verdicts = {n: Unreachable() if n in goals else Holds() for n in exploration.verdicts}
+        verdicts |= {name: exploration.verdicts[name] for name in exploration.paths}
+        # The exploration stays incomplete, so that no code beyond the budget counts as unreached.
+        result = super().replay(model, replace(exploration, verdicts=verdicts))
+        bounds = " and ".join(filter(None, [result.stats.bounds, result.stats.bound()]))
+        holding = (name for name in result if isinstance(result[name].verdict, Holds))
+        bounded = {name: replace(result[name], bounds=bounds) for name in holding}
+        return replace(
+            result,
+            properties={**result.properties, **bounded},
+            stats=replace(result.stats, complete=True, stopped=None, bounds=bounds),
+            warnings=(*result.warnings, WHOLE_TICKS),
+        )
+
+    def is_out_of_budget(self, model: Model, found: Exploration) -> bool:
+        """Return whether nodes read clocks, and nothing but their budget has ended the search."""
+        is_decided = self.options.first and is_outcome_decided(model, found.paths)
+        if found.complete or found.interrupted or found.failed or is_decided:
+            return False
+        is_spent = found.counts.states >= self.clock_states
+        return is_spent and bool(self.builder.system.learned.clock_readers)
 
     def finer_scale(self, latest: Result, result: Result) -> Scale | None:
         """Keep a scale that exceeds the trial's limit, since it may be within the real one."""

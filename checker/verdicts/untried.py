@@ -11,11 +11,14 @@ from collections.abc import Iterable
 
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
+TIMES = "times and uptimes"
 # For each code and subject of such a warning, the values that are left out. If the code is that of
 # a doubt, the runs settle the doubt.
 UNTRIED: dict[tuple[Code, str | None], str] = {
     (Code.PARTLY_TRIED, "random"): "random values",
     (Code.UNEXPLORED_RANDOM, "random"): "random values",
+    (Code.PARTLY_TRIED, "time"): TIMES,
+    (Code.UNTRIED_TIMES, "time"): TIMES,
 }
 
 

@@ -34,7 +34,14 @@ from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.stats import RealRuns
 from roamcheck.checker.verdicts.unreached import Unreached, left_unreached
 from roamcheck.checker.verdicts.untried import untried_values
-from roamcheck.checker.verdicts.verdict import Holds, Progress, Unreachable
+from roamcheck.checker.verdicts.verdict import (
+    NOT_REACHED_IN_TIME,
+    Holds,
+    Progress,
+    Unreachable,
+    Verdict,
+)
+from roamcheck.model.compiler.durations import parse_time_limit
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.handler_code import handler_functions
 from roamcheck.nodes.learned import NOTHING_LEARNED
@@ -44,6 +51,7 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 from .counterexamples.confirmation import confirm_goal
 from .execution.launcher import Launcher
 from .graph_hunter import GraphHunter
+from .long_runs import waits_in_full
 from .runs import FastRun
 from .system import GraphSystem, with_own_network
 
@@ -55,6 +63,13 @@ RUN_STEPS, DEPTH_FACTOR = 200, 4
 # A run that is cut with a liveness property open may be the failing one, so it is repeated with
 # these multiples of its steps.
 EXTENSIONS = 4, 16, 64
+# If clocks decide, some runs get the steps for `WAITS` times `time_limit`: before a move, and at
+# their end. No further run gets them once they have taken `WAIT_BUDGET` steps in all.
+WAITS, WAIT_BUDGET, MOST_WAIT_STEPS = 4, 30_000, 200_000
+SHORT_OF_LIMIT = CodedWarning(
+    Code.TOO_FEW_STEPS,
+    "no run had the steps to wait for time_limit, so a late expiry can hide; lower time_limit",
+)
 SPARE_RUNS = 20  # the runs end while `--seconds` still leaves time for this many
 
 
@@ -71,7 +86,7 @@ def with_real_runs(
     graphs, and `verdict_of`, which turns a finding into a verdict of the scopes.
     """
     claims = dict.fromkeys([*result, NO_EXCEPTION])
-    names = [name for name in claims if isinstance(result[name].verdict, Holds | Unreachable)]
+    names = [name for name in claims if is_claim(result[name].verdict)]
     if not names or result.exit_code in (ExitCode.INTERRUPTED, ExitCode.DISAGREES):
         return result
     runner = None
@@ -83,6 +98,11 @@ def with_real_runs(
     except (KeyboardInterrupt, RoamcheckError) as cause:
         result = result if runner is None else runner.result
         return stopped_by(unconfirmed(result, "the runs with real values did not finish"), cause)
+
+
+def is_claim(verdict: Verdict) -> bool:
+    """Return whether a run could refute a verdict, by a violation or by reaching a goal."""
+    return isinstance(verdict, Holds | Unreachable) or verdict == NOT_REACHED_IN_TIME
 
 
 def unconfirmed(result: Result, why: str) -> Result:
@@ -115,14 +135,19 @@ class Runner:
             # What the search has learned, such as its ticks, does not apply to the runs.
             own = replace(result.system, learned=NOTHING_LEARNED, excluded_failures=())
             hunt = with_own_network(hunt_of(own, range(1, 2), (), None))
-        self.max_steps = max(RUN_STEPS, DEPTH_FACTOR * result.stats.depth)
+        self.has_clocks = any(each.code is Code.UNTRIED_TIMES for each in result.warnings)
+        depth = 0 if self.has_clocks else result.stats.depth  # with clocks, it is mostly ticks
+        self.max_steps = max(RUN_STEPS, DEPTH_FACTOR * depth)
         hunt = replace(hunt, strategy="swarm", max_steps=self.max_steps)
         sample = hunt.system(hunt.sample(hunt.nodes[-1]))
         self.hunter = GraphHunter(GraphSystem(**vars(sample), hunt=hunt, libraries={}, warnings=()))
         with self.hunter.guarded():
             self.functions = handler_functions(sample.network.distinct_nodes())
         self.recorder = Recorder(self.functions)
-        self.runs = self.steps = 0
+        self.runs = self.steps = self.wait_steps = 0
+        self.time_limit = parse_time_limit(sample.network.time_limit)
+        self.longest = 0  # the model's time at the end of the longest run, in microseconds
+        self.cut_steps = self.cut_time = 0  # the sums over the runs that were out of steps
         self.unjudged = Counter[str]()  # by property, the runs that ended before they could tell
         self.judged = set[str]()  # the properties that some run has judged
         self.endless = set[str]()  # the properties that even a longest run has left open
@@ -156,23 +181,37 @@ class Runner:
 
     def next_run(self) -> FastRun:
         self.hunter.count_run()
+        steps = self.steps_to_wait() if self.waits_for_limit() else self.max_steps
         for factor in 1, *EXTENSIONS:
             check_interrupt()
             with gc_disabled():
-                work = partial(self.run_of, factor * self.max_steps)
+                work = partial(self.run_of, max(steps, factor * self.max_steps))
                 run = recorded(self.recorder, self.hunter.launched, work)
             self.steps += run.length
+            self.wait_steps += run.length if steps > self.max_steps else 0
             is_cut = run.is_out_of_steps or run.relapsing
             if not is_cut or left_open(run) <= self.endless:
                 return run
         self.endless |= left_open(run)
         return run
 
+    def waits_for_limit(self) -> bool:
+        """Return whether the next run is one of those that let `time_limit` pass."""
+        return self.has_clocks and waits_in_full(self.runs) and self.wait_steps < WAIT_BUDGET
+
+    def steps_to_wait(self) -> int:
+        """Return the steps for such a run, at the pace of the runs that were out of steps."""
+        steps = WAITS * self.cut_steps * self.time_limit // max(1, self.cut_time)
+        return min(steps, MOST_WAIT_STEPS)
+
     def run_of(self, max_steps: int, launcher: Launcher) -> FastRun:
         fast = copy(self.hunter.fast)
         hunt = fast.hunt = replace(fast.hunt, max_steps=max_steps)
         rng = Random(self.runs)
         graph, network, _ = hunt.draw_network(hunt.nodes, rng)
+        if self.has_clocks and max_steps > self.max_steps:
+            # A busy run waits in full only for a stated limit, which the default is not.
+            network = replace(network, time_limit=float(network.time_limit))
         launcher = launcher.with_real_draws().judging(is_exact=True)
         launcher.imports = nullcontext  # `run` has entered them
         launcher.selected = (*self.names, NO_EXCEPTION)  # a refuted property would end each run
@@ -182,6 +221,11 @@ class Runner:
         """Count a run, and take the verdicts of the goals and failures that are new in it."""
         hunt = self.hunter.hunt
         self.runs += 1
+        if run.timing is not None:
+            self.longest = max(self.longest, run.timing.end)
+            if run.is_out_of_steps:
+                self.cut_steps += run.length
+                self.cut_time += run.timing.end
         self.unjudged.update(left_open(run))
         self.judged |= run.judged - left_open(run)
         for name in sorted(run.reached.intersection(self.names)):
@@ -209,7 +253,11 @@ class Runner:
         judged = {n: self.runs - self.unjudged[n] for n in self.names if self.unjudged[n]}
         runs = RealRuns(values, self.runs, self.max_steps, judged)
         bounds = " and ".join(filter(None, [result.stats.bounds, f"the tried {values}"]))
-        bounded = {n: replace(result[n], bounds=bounds) for n in result if n in self.names}
+        bounded = {
+            n: replace(result[n], bounds=bounds)
+            for n in result
+            if n in self.names and not result[n].undecided
+        }
         return replace(
             result,
             properties={**result.properties, **bounded},
@@ -232,6 +280,8 @@ class Runner:
             steps = EXTENSIONS[-1] * self.max_steps
             text = f"some runs with real {runs.values} settle {name}, but one had not after"
             yield CodedWarning(Code.UNEXPLORED_RANDOM, f"{text} {steps:,} steps", name)
+        if self.has_clocks and self.cut_steps and self.longest < self.time_limit:
+            yield SHORT_OF_LIMIT
         # Code that only the runs reach may be impure. But the search has tried the orders of sets.
         known = {each.label for each in self.result.warnings}
         for each in self.hunter.warnings():

@@ -279,7 +279,8 @@ class Runner:
         for name in filter((self.endless & self.judged).__contains__, self.names):
             steps = EXTENSIONS[-1] * self.max_steps
             text = f"some runs with real {runs.values} settle {name}, but one had not after"
-            yield CodedWarning(Code.UNEXPLORED_RANDOM, f"{text} {steps:,} steps", name)
+            code = Code.UNTRIED_TIMES if self.has_clocks else Code.UNEXPLORED_RANDOM
+            yield CodedWarning(code, f"{text} {steps:,} steps", name)
         if self.has_clocks and self.cut_steps and self.longest < self.time_limit:
             yield SHORT_OF_LIMIT
         # Code that only the runs reach may be impure. But the search has tried the orders of sets.

@@ -147,7 +147,7 @@ class Runner:
         self.runs = self.steps = self.wait_steps = 0
         self.time_limit = parse_time_limit(sample.network.time_limit)
         self.longest = 0  # the model's time at the end of the longest run, in microseconds
-        self.cut_steps = self.cut_time = 0  # the sums over the runs that were out of steps
+        self.cut_steps = self.cut_time = 0  # the sums over the runs that were short of steps
         self.unjudged = Counter[str]()  # by property, the runs that ended before they could tell
         self.judged = set[str]()  # the properties that some run has judged
         self.endless = set[str]()  # the properties that even a longest run has left open
@@ -200,7 +200,7 @@ class Runner:
         return self.has_clocks and waits_in_full(self.runs) and self.wait_steps < WAIT_BUDGET
 
     def steps_to_wait(self) -> int:
-        """Return the steps for such a run, at the pace of the runs that were out of steps."""
+        """Return the steps for such a run, at the pace of the runs that were short of steps."""
         steps = WAITS * self.cut_steps * self.time_limit // max(1, self.cut_time)
         return min(steps, MOST_WAIT_STEPS)
 
@@ -223,7 +223,7 @@ class Runner:
         self.runs += 1
         if run.timing is not None:
             self.longest = max(self.longest, run.timing.end)
-            if run.is_out_of_steps:
+            if run.length >= self.max_steps // 2:  # a pause may take only a part of the steps
                 self.cut_steps += run.length
                 self.cut_time += run.timing.end
         self.unjudged.update(left_open(run))

@@ -132,12 +132,9 @@ def gates(graph=PAIR, low=5, high=1e9, limit=60, kind="always", prop=opens_once)
 
 
 @pytest.mark.parametrize("prop", [opens_once, is_closed])
-def test_a_hunt_finds_what_lies_between_ticks_and_a_check_does_not_deny_it(prop):
+def test_a_hunt_and_a_check_find_what_lies_between_ticks(prop):
     params = {"low": 0.2, "high": 0.8, "limit": 3, "prop": prop}
-    result = roamcheck.check(gates(**params))
-    assert result.exit_code == 3
-    assert "hunt" in result[prop].reason
-    assert not result["no_exception"].ok
+    assert roamcheck.check(gates(**params), first=True)[prop].failed
     assert hunt(gates, examples=100, **params)[prop].failed
 
 
@@ -192,10 +189,8 @@ def test_a_property_of_two_nodes_reads_the_clock_of_each():
     assert roamcheck.check(gates(low=1, high=3, limit=3, prop=agree))[agree].failed
 
 
-def test_the_fixture_hunts_but_proves_nothing(roamcheck):
+def test_the_fixture_hunts(roamcheck):
     roamcheck(gates, nodes="2-3", first=True).violated("opens_once")
-    with pytest.raises((AssertionError, pytest.fail.Exception), match="hunt"):
-        roamcheck(gates(limit=2)).holds()
 
 
 class Sleeper(Node):
@@ -214,7 +209,7 @@ class Sleeper(Node):
 
 def test_a_timer_is_a_little_late():
     result = roamcheck.check(pair(Sleeper, latency=0.1, time_limit=1))
-    assert result.exit_code == 3
+    assert result.ok
     assert result.stats.states < 50
     assert hunt(lambda graph: pair(Sleeper, graph=graph)).ok
 

@@ -112,6 +112,8 @@ class DrawingGraph(SimulatedGraph):
         if len(table.states) > MAX_NODE_STATES or (self.draws_at_start and is_start_built_in):
             return self.rebuild(seed)
         table.reseed(seed)
+        if table.has_drawing_query:
+            self.layout.reactions.clear()
         model = self.graph.model
         if self.draws_at_start:
             self.layout.initial_nodes = [

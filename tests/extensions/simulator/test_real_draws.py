@@ -200,6 +200,23 @@ def test_a_timer_waits_for_its_drawn_length_even_within_a_tick(length, chance, l
     assert_rate(simulate(network, runs=200)["fixed_is_first"].runs, 200, chance)
 
 
+class ListingRacer(Node):
+    def __init__(self):
+        self.first = None
+
+    def timers(self):
+        return {} if self.first else {"drawn": random.expovariate(2), "fixed": 0.25}
+
+    def timeout(self, name):
+        self.first = name
+
+
+@pytest.mark.parametrize("latency", [None, 1])
+def test_a_length_that_timers_lists_is_drawn_anew_in_each_run(latency):
+    network = Network({"racer": ListingRacer()}, always=[fixed_is_first], latency=latency)
+    assert_rate(simulate(network, runs=100)["fixed_is_first"].runs, 100, 1 - math.exp(-0.5))
+
+
 # ---- Runs share a model --------------------------------------------------------------------------
 
 

@@ -3,6 +3,7 @@
 import pytest
 
 import roamcheck
+from roamcheck.checker.core.check_system import check_system
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from tests.support import commands
 
@@ -57,10 +58,9 @@ def listing(length):
     return f"def timers(self): return {{name: {length} for name in self.due}}"
 
 
-def is_found_by_the_search(result):
-    return (
-        result.exit_code is ExitCode.VIOLATED and not result["heard"].trace.system.learned.draw_seed
-    )
+def search(path):
+    """Check a model without the real runs, which might find what the search has missed."""
+    return check_system(roamcheck.load(path))
 
 
 @pytest.mark.parametrize("way", [setting, listing])
@@ -78,7 +78,7 @@ def is_found_by_the_search(result):
     ],
 )
 def test_a_short_window_is_found(tmp_path, way, length):
-    assert is_found_by_the_search(roamcheck.check(window(tmp_path, way(length))))
+    assert search(window(tmp_path, way(length)))["heard"].failed
 
 
 @pytest.mark.parametrize(
@@ -95,40 +95,39 @@ def test_a_short_window_is_found(tmp_path, way, length):
     ],
 )
 def test_a_length_that_no_draw_gives_is_not_tried(tmp_path, length):
-    result = roamcheck.check(window(tmp_path, setting(length)))
-    assert result.exit_code is not ExitCode.VIOLATED
-    assert result.stats.complete
+    result = search(window(tmp_path, setting(length)))
+    assert result["heard"].ok
 
 
 def test_each_side_of_a_jump_gets_its_range(tmp_path):
     length = "r if (r := random.uniform(0, 100)) < 20 else r + 10"
-    assert is_found_by_the_search(roamcheck.check(window(tmp_path, setting(length))))
+    assert search(window(tmp_path, setting(length)))["heard"].failed
 
 
 def test_two_draws_give_two_ranges_but_one_draw_keeps_its_timers_apart(tmp_path):
     def result(second):
         start = f"{setting('r := random.uniform(0, 100)')}; self.set_timer('again', {second})"
-        return roamcheck.check(window(tmp_path, start, spare=1))
+        return search(window(tmp_path, start, spare=1))
 
-    assert is_found_by_the_search(result("random.uniform(0, 100)"))
+    assert result("random.uniform(0, 100)")["heard"].failed
     assert result("r + 1").exit_code is ExitCode.HOLDS
 
 
 def test_a_draw_that_is_also_stored_gives_no_range(tmp_path):
     path = window(tmp_path, f"{setting('r := random.uniform(0, 100)')}; self.length = r")
-    assert not is_found_by_the_search(roamcheck.check(path))
+    assert search(path)["heard"].ok
 
 
 @pytest.mark.parametrize("length", ["random.choice([1, 2])", "random.randint(0, 100)"])
 def test_timers_refuses_a_draw_that_is_no_range(tmp_path, length):
     with pytest.raises(roamcheck.ModelError, match="does not just give one timer a range"):
-        roamcheck.check(window(tmp_path, listing(length)))
+        search(window(tmp_path, listing(length)))
 
 
 @pytest.mark.parametrize("way", [setting, listing])
 def test_the_trace_replays(tmp_path, way):
     window(tmp_path, way("random.uniform(0, 100)"))
-    assert commands.roamcheck("check", "m.py", cwd=tmp_path).returncode == 1
+    assert commands.roamcheck("check", "m.py", "--first", cwd=tmp_path).returncode == 1
     [trace] = tmp_path.glob("roamcheck-traces/*.jsonl")
     replayed = commands.roamcheck("replay", trace, "--model", "m.py", cwd=tmp_path)
     assert replayed.returncode == 0, replayed.stderr
@@ -178,7 +177,7 @@ ANSWER = "self.send(self.senders[0], 'ack')"
 
 def back_off(folder, station, answer=ANSWER):
     (path := folder / "m.py").write_text(BACK_OFF.format(station=station, answer=answer), "utf-8")
-    return roamcheck.check(path)
+    return search(path)
 
 
 @pytest.mark.parametrize("way", [setting, listing])
@@ -196,3 +195,19 @@ def test_a_cycle_that_no_luck_ends_is_a_violation(tmp_path, way):
 def test_a_cycle_of_other_choices_is_a_violation(tmp_path):
     answer = f"self.choose([True, False]) and {ANSWER}"
     assert back_off(tmp_path, setting("random.uniform(0.5, 1)"), answer)["done"].failed
+
+
+def test_a_hunt_reports_no_endless_bad_luck(tmp_path):
+    source = BACK_OFF.format(station=listing("random.uniform(0.5, 1)"), answer=ANSWER)
+    (tmp_path / "m.py").write_text(source, encoding="utf-8")
+    done = commands.roamcheck("hunt", "m.py", "--seeds=10", "--workers=1", cwd=tmp_path)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_a_simulated_timer_draws_a_real_length_each_time(tmp_path):
+    sensor = "def timers(self): return {'report': random.expovariate(1)}"
+    path = window(tmp_path, sensor, leaves=1, stays=1)
+    path.write_text(path.read_text().replace("self.due = []", "pass"))
+    result = roamcheck.simulate(path, runs=400, seconds=3)
+    # The reports are a Poisson process, so one falls into the second with chance 1 - 1/e = 0.63.
+    assert 0.56 < result["heard"].runs / 400 < 0.70

@@ -42,6 +42,7 @@ from roamcheck.model.interface import Model, PropertyKind
 from roamcheck.model.support import formats
 from roamcheck.nodes.guards.barrier import as_callback
 from roamcheck.nodes.learned import NOTHING_LEARNED, new_draw_seed
+lazy from roamcheck.checker.core.drawn_timers import with_chance_doubted
 
 from . import random_walks
 from .evidence import Evidence
@@ -179,6 +180,8 @@ def search_with(
 
     # `with_model` passes the model to the function, and repeats the call if it must be rebuilt.
     result = builder.with_model(attempt)
+    if any(trace.loop_start is not None for trace in result.traces.values()):
+        result = with_chance_doubted(result)
     traces = {name: trace for name, trace in result.traces.items() if not result[name].suspected}
     max_states = options.compare
     if max_states is None:

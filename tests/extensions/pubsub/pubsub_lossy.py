@@ -1,5 +1,6 @@
 """Protocols whose delivery under loss can be worked out by hand."""
 
+import random
 from dataclasses import replace
 
 from roamcheck import LATER, Inject, Network, pubsub
@@ -96,6 +97,12 @@ class Choosing(pubsub.Subscriber):
             self.deliver(event)
 
 
+class Sampling(pubsub.Subscriber):
+    def on_message(self, event):
+        if random.random() < 0.9:
+            self.deliver(event)
+
+
 class Inventing(pubsub.Subscriber):
     def on_message(self, event):
         self.deliver([event])
@@ -137,6 +144,7 @@ direct = pubsub.model(Direct, Plain, direct=True)
 swap = pubsub.model(Swapping, Plain)
 act = pubsub.model(Acting, Plain)
 choose = pubsub.model(Flooding, Choosing)
+draw = pubsub.model(Flooding, Sampling)
 invent = pubsub.model(Flooding, Inventing)
 polite = pubsub.model(pubsub.Broker, Polite, kinds="announced-move")
 reconnect = pubsub.model(Resending, Plain, kinds="reconnect+migrate")

@@ -99,6 +99,12 @@ def test_choices_are_fair():
     assert total(measure("choose", seeds=4, events=50), "delivered") == pytest.approx(100, abs=28)
 
 
+def test_draws_have_their_real_chance():
+    rows = measure("draw", seeds=4, events=50)
+    assert total(rows, "delivered") == pytest.approx(180, abs=16)
+    assert not any(row["warnings"] for row in rows)
+
+
 @pytest.mark.parametrize("period", [1e-6, 0])
 def test_a_very_short_timer_ends_at_the_cap_on_steps(period, monkeypatch):
     monkeypatch.setattr(delivery, "PAUSE_STEPS", 0)

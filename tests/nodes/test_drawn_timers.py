@@ -208,6 +208,6 @@ def test_a_simulated_timer_draws_a_real_length_each_time(tmp_path):
     sensor = "def timers(self): return {'report': random.expovariate(1)}"
     path = window(tmp_path, sensor, leaves=1, stays=1)
     path.write_text(path.read_text().replace("self.due = []", "pass"))
-    result = roamcheck.simulate(path, runs=400, seconds=3)
+    result = roamcheck.simulate(path, runs=400, timing=roamcheck.Timing(most=3))
     # The reports are a Poisson process, so one falls into the second with chance 1 - 1/e = 0.63.
     assert 0.56 < result["heard"].runs / 400 < 0.70

@@ -189,3 +189,10 @@ def pytest_terminal_summary(terminalreporter, config):
         costs.report_costs(terminalreporter)
     if config.getoption("record_costs"):
         costs.record_costs(terminalreporter)
+
+
+@pytest.fixture
+def few_real_runs(monkeypatch):
+    """Follow a partly tried draw with 20 to 40 runs. The usual thousand take seconds."""
+    monkeypatch.setattr("roamcheck.checker.hunts.networks.real_runs.LEAST_RUNS", 20)
+    monkeypatch.setattr("roamcheck.checker.hunts.networks.real_runs.MOST_RUNS", 40)

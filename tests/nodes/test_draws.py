@@ -6,6 +6,8 @@ import roamcheck
 from roamcheck.checker.verdicts.exit_code import ExitCode
 from tests.support import commands
 
+pytestmark = pytest.mark.usefixtures("few_real_runs")
+
 HEAD = """
 import asyncio, bisect, math, os, random, secrets, time, uuid
 from random import choice, randint, random as fraction

@@ -132,8 +132,10 @@ PASSED = [
         *((body, {ExitCode.HOLDS}) for body in PASSED),
     ],
 )
-def test_the_verdict_on_a_draw(tmp_path, kind, body, codes):
-    result = roamcheck.check(written(tmp_path, body, kind))
+def test_the_verdict_on_a_draw(tmp_path, monkeypatch, kind, body, codes):
+    if ExitCode.VIOLATED in codes:
+        monkeypatch.undo()  # a rare branch may need all the real runs
+    result = roamcheck.check(written(tmp_path, body, kind), first=True)
     assert result.exit_code in codes, result.warnings
 
 

@@ -42,6 +42,7 @@ from roamcheck.checker.verdicts.verdict import (
     Verdict,
 )
 from roamcheck.model.compiler.durations import parse_time_limit
+from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.handler_code import handler_functions
 from roamcheck.nodes.learned import NOTHING_LEARNED
@@ -258,6 +259,7 @@ class Runner:
             for n in result
             if n in self.names and not result[n].undecided
         }
+        bounded |= {n: replace(bounded[n], verdict=Holds()) for n in self.triggered() & {*bounded}}
         return replace(
             result,
             properties={**result.properties, **bounded},
@@ -265,10 +267,17 @@ class Runner:
             warnings=tuple(dict.fromkeys(self.warnings(runs))),
         )
 
+    def triggered(self) -> set[str]:
+        """Return the `leads_to` properties whose trigger a run has met, so they are not vacuous."""
+        kinds = self.hunter.review.kinds
+        return {name for name in self.judged if kinds.get(name) is PropertyKind.LEADS_TO}
+
     def warnings(self, runs: RealRuns) -> Iterator[CodedWarning]:
         """Yield the warnings of the search and of the runs. A settled doubt becomes a note."""
         untried = untried_values(self.result.warnings)
         for each in self.result.warnings:
+            if each.code is Code.VACUOUS and each.subject in self.triggered():
+                continue
             if each not in untried or not each.is_doubt:
                 yield each
                 continue

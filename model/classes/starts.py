@@ -1,7 +1,8 @@
 """Give a network an initial state for each order of the sets that its constructors read.
 
-`self.peers = list(set(names))` may give each real process another list. Most constructors read no
-set, and never need this module.
+`self.peers = list(set(names))` may give each real process another list. A timer that a constructor
+sets to a drawn length adds a state too, in which it has its range. Most constructors do neither,
+and never need this module.
 """
 
 from __future__ import annotations
@@ -15,8 +16,8 @@ from roamcheck.nodes.calls.built_sets import BuiltOrders
 from roamcheck.nodes.calls.reordering import in_built_orders
 from roamcheck.nodes.outcomes import HandlerCall
 
-from .calls import NodeDefinition, NodeFailure, Tape, member_order, with_orders
-from .table import Derivation, LocalState, LocalStateTable, Ran, Result, result_key
+from .calls import NodeDefinition, NodeFailure, Tape, TapedCall, member_order, with_orders
+from .table import Derivation, LocalState, LocalStateTable, Ran, Result, may_have_range, result_key
 
 MAX_STARTS = 256  # of a network; each multiplies its states
 
@@ -32,6 +33,7 @@ def node_starts(table: LocalStateTable, definition: NodeDefinition) -> Starts:
     """Run a constructor in every order of its sets. Its exceptions propagate."""
     call = HandlerCall(definition.name, "__init__")
     places: set[str] = set()
+    drawing: list[TapedCall] = []
 
     def construct(built: BuiltOrders) -> Sequence[Result]:
         def run(tape: Tape) -> Ran:
@@ -39,6 +41,8 @@ def node_starts(table: LocalStateTable, definition: NodeDefinition) -> Starts:
             effects, result = table.run(definition, way, is_guarded=False)
             places.update(place for place, _, _ in effects.loops)
             table.note_large_sets(effects)
+            if may_have_range(effects):
+                drawing.append(effects)
             return effects, result
 
         table.sampled_now.clear()
@@ -63,6 +67,8 @@ def node_starts(table: LocalStateTable, definition: NodeDefinition) -> Starts:
         if isinstance(result, NodeFailure):
             raise result.error
         states.append(result.state)
+    if drawing:
+        states += (each.state for each in table.with_ranges(None, call, drawing))
     return Starts([*dict.fromkeys(states)], places | {place for place, _, _ in seen.loops})
 
 

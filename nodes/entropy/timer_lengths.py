@@ -18,7 +18,7 @@ from typing import Any, NamedTuple, override
 from roamcheck.nodes.class_node import call_query, with_effects
 from roamcheck.nodes.learned import FIXED_PERCENTILE
 
-from .draws import FRACTIONS, GRID, RUNNING, Draws, Spread
+from .draws import FRACTIONS, GRID, MAX_OPTIONS, RUNNING, Draws, Spread
 
 RESOLUTION = 0.001001  # seconds; lengths this close count as a range, as whole milliseconds do
 MAX_JUMPS = 4
@@ -105,6 +105,13 @@ class NodeDraws(Draws):
     def identifier(self, values: range, limit: int) -> Any:
         self.pending, self.further = values, ()
         return self.noted(len(self.effects.widths), super().identifier(values, limit))
+
+    @override
+    def one_number(self, limit: int, reason: str) -> Any:
+        number = super().one_number(limit, reason)
+        if MAX_OPTIONS < limit <= 2**53:  # a greater number is the seed of a distribution
+            self.pending, self.further = range(limit), ()
+        return self.noted(len(self.effects.widths), number)
 
     def noted(self, start: int, chosen: Any) -> Any:
         """Record the wide draw under way, and return `chosen`, unless another value is forced.

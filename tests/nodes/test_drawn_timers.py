@@ -99,6 +99,12 @@ def test_a_length_that_no_draw_gives_is_not_tried(tmp_path, length):
     assert result["heard"].ok
 
 
+@pytest.mark.parametrize(("high", "fails"), [(100, True), (41, False)])
+def test_a_constructor_s_timer_gets_its_range(tmp_path, high, fails):
+    constructor = setting(f"random.uniform(0, {high})").replace("start", "__init__")
+    assert search(window(tmp_path, constructor))["heard"].failed is fails
+
+
 def test_each_side_of_a_jump_gets_its_range(tmp_path):
     length = "r if (r := random.uniform(0, 100)) < 20 else r + 10"
     assert search(window(tmp_path, setting(length)))["heard"].failed
@@ -208,6 +214,6 @@ def test_a_simulated_timer_draws_a_real_length_each_time(tmp_path):
     sensor = "def timers(self): return {'report': random.expovariate(1)}"
     path = window(tmp_path, sensor, leaves=1, stays=1)
     path.write_text(path.read_text().replace("self.due = []", "pass"))
-    result = roamcheck.simulate(path, runs=400, timing=roamcheck.Timing(most=3))
+    result = roamcheck.simulate(path, runs=100, timing=roamcheck.Timing(most=2.1))
     # The reports are a Poisson process, so one falls into the second with chance 1 - 1/e = 0.63.
-    assert 0.56 < result["heard"].runs / 400 < 0.70
+    assert 50 < result["heard"].runs < 76

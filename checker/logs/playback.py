@@ -168,6 +168,7 @@ class PlaybackBuilder(NetworkBuilder):
     def new_compiler(self) -> NetworkCompiler:
         if self.class_nodes is None:
             self.class_nodes = nodes = PlaybackNodes(self.system.network, self.system.merges_dicts)
+            nodes.use_draw_seed(self.system.learned.draw_seed)  # first, since it replaces the table
             nodes.table.readings = self.system.readings
         return super().new_compiler()
 

@@ -325,3 +325,13 @@ def test_run_draws_real_values_and_its_logs_validate(tmp_path):
     manifest = logs / "0003" / "network.json"
     manifest.write_text(json.dumps(json.loads(manifest.read_text()) | {"draw_seed": "7"}))
     assert roamcheck("validate", logs / "0003", "--of", model).returncode == 2
+
+
+def test_logs_with_draws_and_clock_readings_validate(tmp_path):
+    timed = MODEL.replace("import random", "import random, time").replace(
+        "[usual]", "[], latency=1"
+    )
+    timed = timed.replace("self.got = message", "self.got = message + time.monotonic()")
+    (model := tmp_path / "model.py").write_text(timed)
+    result = roamcheck("run", model, "--tasks", "--seeds=1")
+    assert result.returncode == 0, result.stdout + result.stderr

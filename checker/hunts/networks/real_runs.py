@@ -1,4 +1,4 @@
-"""Follow a search that has tried only some values of a draw with random runs that draw for real.
+"""Follow a search that has tried only some values of a draw or a clock with runs of real values.
 
 A failing run is shrunk and confirmed as in a hunt. Otherwise the pass is bounded, and states the
 runs. Their number depends on their steps and not on time, so that every machine gives one verdict.
@@ -41,7 +41,7 @@ from roamcheck.checker.verdicts.verdict import (
     Unreachable,
     Verdict,
 )
-from roamcheck.model.compiler.durations import parse_time_limit
+from roamcheck.model.compiler.durations import MICROSECONDS, parse_time_limit
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.handler_code import handler_functions
@@ -148,6 +148,7 @@ class Runner:
         self.runs = self.steps = self.wait_steps = 0
         self.time_limit = parse_time_limit(sample.network.time_limit)
         self.longest = 0  # the model's time at the end of the longest run, in microseconds
+        self.has_cut_wait = False  # whether a run that waits has used up its steps
         self.cut_steps = self.cut_time = 0  # the sums over the runs that were short of steps
         self.unjudged = Counter[str]()  # by property, the runs that ended before they could tell
         self.judged = set[str]()  # the properties that some run has judged
@@ -189,7 +190,9 @@ class Runner:
                 work = partial(self.run_of, max(steps, factor * self.max_steps))
                 run = recorded(self.recorder, self.hunter.launched, work)
             self.steps += run.length
-            self.wait_steps += run.length if steps > self.max_steps else 0
+            if steps > self.max_steps:
+                self.wait_steps += run.length
+                self.has_cut_wait |= run.length >= steps
             is_cut = run.is_out_of_steps or run.relapsing
             if not is_cut or left_open(run) <= self.endless:
                 return run
@@ -210,7 +213,7 @@ class Runner:
         hunt = fast.hunt = replace(fast.hunt, max_steps=max_steps)
         rng = Random(self.runs)
         graph, network, _ = hunt.draw_network(hunt.nodes, rng)
-        if self.has_clocks and max_steps > self.max_steps:
+        if self.waits_for_limit() and max_steps > self.max_steps:
             # A busy run waits in full only for a stated limit, which the default is not.
             network = replace(network, time_limit=float(network.time_limit))
         launcher = launcher.with_real_draws().judging(is_exact=True)
@@ -252,7 +255,8 @@ class Runner:
         untried = untried_values(result.warnings)
         values = " and ".join(dict.fromkeys(untried.values()))
         judged = {n: self.runs - self.unjudged[n] for n in self.names if self.unjudged[n]}
-        runs = RealRuns(values, self.runs, self.max_steps, judged)
+        seconds = self.longest // MICROSECONDS if self.wait_steps else None
+        runs = RealRuns(values, self.runs, self.max_steps, judged, seconds)
         bounds = " and ".join(filter(None, [result.stats.bounds, f"the tried {values}"]))
         bounded = {
             n: replace(result[n], bounds=bounds)
@@ -290,8 +294,13 @@ class Runner:
             text = f"some runs with real {runs.values} settle {name}, but one had not after"
             code = Code.UNTRIED_TIMES if self.has_clocks else Code.UNEXPLORED_RANDOM
             yield CodedWarning(code, f"{text} {steps:,} steps", name)
-        if self.has_clocks and self.cut_steps and self.longest < self.time_limit:
+        if self.has_cut_wait and self.longest < self.time_limit:
             yield SHORT_OF_LIMIT
+        # A search of clocks is cut before it can tell that a trigger never holds.
+        for name in self.names if self.has_clocks else ():
+            is_response = self.hunter.review.kinds.get(name) is PropertyKind.LEADS_TO
+            if is_response and name not in self.judged and not self.result[name].reason:
+                yield CodedWarning(Code.NEVER_JUDGED, f"no run met the trigger of {name}", name)
         # Code that only the runs reach may be impure. But the search has tried the orders of sets.
         known = {each.label for each in self.result.warnings}
         for each in self.hunter.warnings():

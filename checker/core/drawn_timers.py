@@ -19,7 +19,7 @@ from roamcheck.checker.engines import auto
 from roamcheck.checker.verdicts.verdict import Holds, Unknown
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.learned import FIXED_PERCENTILE, Learned
+from roamcheck.nodes.learned import FIXED_PERCENTILE, Learned, SettingKey
 from roamcheck.nodes.violation import Violation
 
 from .results.assembly import stopped_by
@@ -90,7 +90,9 @@ def failure_with_fixed_draws(
     """
     rising = [LOW + (HIGH - LOW) * k // max(1, len(nodes) - 1) for k in range(len(nodes))]
     for percentiles in rising, [100 - each for each in rising]:
-        fixed = {(node, FIXED_PERCENTILE): p for node, p in zip(nodes, percentiles, strict=True)}
+        fixed: dict[SettingKey, int] = {
+            (node, FIXED_PERCENTILE): p for node, p in zip(nodes, percentiles, strict=True)
+        }
         try:
             second = search(name, Learned(runtime_settings=fixed))
         except MemoryError, RoamcheckError:

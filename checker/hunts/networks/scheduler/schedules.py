@@ -75,6 +75,7 @@ class Drawn(Punctual):
         self.is_slow = defaultdict[str, bool](lambda: rng.random() < 0.5)  # by node
         self.drifting: set[Range] = set()  # the ranges of the timers that have drifted
         self.is_calm = False
+        self.prompt_until = 0  # a message that can arrive before this time takes its least delay
 
     def stop_drawing(self) -> None:
         self.is_drawing = False
@@ -94,7 +95,7 @@ class Drawn(Punctual):
             earliest += self.unbounded_delay()
         elif width > 0 and is_timer and self.has_drift and self.drifts(window):
             earliest += width * self.is_slow[window.slot]
-        elif width > 0:
+        elif width > 0 and (is_timer or earliest >= self.prompt_until):
             share = self.rng.random()
             if self.style == "extremes" or (self.style == "mixed" and self.rng.random() < 0.5):
                 share = round(share)

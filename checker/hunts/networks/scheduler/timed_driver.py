@@ -47,6 +47,8 @@ PAUSE_STEPS = 150  # the most steps per node in an ordinary pause
 LEAST_EAGERNESS = 0.7
 # If nodes read clocks, at most this fraction of pauses waits for something to expire.
 CLOCK_PAUSES = 0.75
+EXPIRY_SHARE = 1 / 2  # of the pauses of a run that reads clocks, those that end near an expiry
+PROMPT_SHARE = 0.75  # of those, where the next messages hurry, to arrive before another expiry
 IDLE_SHARE = 0.5  # the chance that an idle network then waits beyond `time_limit`
 # The fraction of runs with clock drift. Most timer ranges are jitter, and need independent draws.
 DRIFT_SHARE = 0.25
@@ -245,7 +247,28 @@ class TimedDriver(Driver):
                 and Shortfall.EXPIRY not in self.waits
             ):
                 self.await_expiry()
-        super().pause(moves, rest_share)
+        if not self.pause_until_expiry():
+            super().pause(moves, rest_share)
+
+    def pause_until_expiry(self) -> bool:
+        """Perhaps wait until within a latency of a possible expiry. Return whether the run did."""
+        rng = self.rng
+        if (
+            self.has_rest_move
+            or not self.timeline.clock_wait_limit()
+            or rng.random() >= EXPIRY_SHARE
+        ):
+            return False
+        latency = self.events.clock.latency[1]
+        self.wait(2 * latency, self.pause_steps)  # the request that starts a lease, and its grant
+        time = self.timeline.draw_expiry(rng) + rng.choice((0, 0, rng.randint(-latency, latency)))
+        if time <= self.running.layout.now or self.is_over():
+            return False
+        self.wait(time - self.running.layout.now, self.pause_steps)
+        self.await_renewal()
+        if rng.random() < PROMPT_SHARE:
+            self.schedule.prompt_until = self.running.layout.now + 2 * latency
+        return True
 
     def await_expiry(self) -> None:
         """Wait for the model's `time_limit`, and record in `waits` whether the steps sufficed.

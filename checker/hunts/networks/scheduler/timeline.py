@@ -25,10 +25,12 @@ from roamcheck.model.network import DefaultBudget
 from roamcheck.nodes.moments import PROPERTIES
 
 from .agenda import Agenda
+from .expiries import possible_lifetimes
 
 # The number of checks of clock-reading properties during a wait with no event ahead. It gives about
 # five checks for each tenfold increase in time.
 LOOKS_AT_REST = 16
+RECENT_STEPS = 6  # an expiry is most often counted from one of the latest steps
 
 
 class Timeline:
@@ -117,6 +119,19 @@ class Timeline:
     def moment_rng(self) -> Random:
         return Random(self.layout.learned.clock_seed)
 
+    @cached_property
+    def lifetimes(self) -> list[int]:
+        return possible_lifetimes(self.layout, self.time_limit)
+
+    def draw_expiry(self, rng: Random) -> int:
+        """Draw a time at which something may just have expired, or 0. It may lie in the past."""
+        if not self.lifetimes:
+            return 0
+        steps = self.running.steps
+        began = rng.choice([s.time for s in rng.choice((steps, steps[-RECENT_STEPS:]))] or [0])
+        # Prefer long lifetimes: small numbers are often indices, and ticks cover them anyway.
+        return began + max(rng.choices(self.lifetimes, k=2))
+
     def moments_until(self, time: int, is_at_rest: bool) -> list[int]:
         """Return the times, up to `time`, at which to check the properties that read a clock.
 
@@ -130,6 +145,9 @@ class Timeline:
             offsets += [any_scale(rng, gap) for _ in range(LOOKS_AT_REST)]
         moments = {time, self.disturbed + self.within + MARGIN}
         moments.update(now + offset - offset % MARGIN for offset in offsets)
+        moments.update(
+            self.draw_expiry(rng) for _ in range(LOOKS_AT_REST // 2 if is_at_rest else 1)
+        )
         return sorted(int(moment) for moment in moments if now < moment <= time)
 
     def look_at(self, time: int, is_at_rest: bool) -> None:

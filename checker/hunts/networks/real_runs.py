@@ -188,7 +188,7 @@ class Runner:
             check_interrupt()
             with gc_disabled():
                 work = partial(self.run_of, max(steps, factor * self.max_steps))
-                run = recorded(self.recorder, self.hunter.launched, work)
+                run: FastRun = recorded(self.recorder, self.hunter.launched, work)
             self.steps += run.length
             if steps > self.max_steps:
                 self.wait_steps += run.length

@@ -113,7 +113,9 @@ def with_runs_in_scopes(
         )
         return own.result[found.name]
 
-    ran = run(replace(system.hunt, overrides={**system.hunt.overrides, **bounds}), verdict_of)
+    ran: ResultOfGraphScopes = run(
+        replace(system.hunt, overrides={**system.hunt.overrides, **bounds}), verdict_of
+    )
     return replace(ran, findings=tuple(findings), shrunk_runs=len(findings))
 
 

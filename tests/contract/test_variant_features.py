@@ -419,7 +419,7 @@ def test_a_failure_is_found_on_spark_with_every_feature():
     case = Case(REPAIR, GROUPS["additions"], fails=True)
     with spark_session("local[1]", fast_start=True) as spark:
         rows = roamcheck.sweep("handover.toml", spark=spark, max_states=MAX_STATES, **case.options)
-        assert [row.property for row in rows.collect() if row.status == "violated"] == ["always"]
+        assert [(row.outcome, row.violations) for row in rows.collect()] == [("violated", 1)]
 
 
 # ---- pairs of features ---------------------------------------------------------------------------

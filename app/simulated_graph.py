@@ -131,6 +131,7 @@ class DrawingGraph(SimulatedGraph):
         self.graph.model = model
         self.graph.forget_states()
         self.agenda.cache_clear()
+        self.events.listed.clear()
         return self.find_starts()
 
     def constructed(self, node: Any) -> Any:

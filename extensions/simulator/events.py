@@ -85,6 +85,8 @@ class EventTable:
         has_idle_step = NOBODY < self.clock_readers < LIVENESS and self.tick
         self.idle_step = len(model.steps) - 2 if has_idle_step else None
         self.timer_owners: dict[int, str] = {}  # by step, the node whose timer it fires
+        # By name, a node and the timers that it last listed. Most steps are ticks, which keep both.
+        self.listed: dict[str, tuple[Any, Mapping[str, Span]]] = {}
         losses: dict[Hashable, int] = {}
         for index, step in enumerate(model.steps):
             if step.action == "lose":
@@ -114,7 +116,7 @@ class EventTable:
         timers = {
             (node, name): span
             for node in dict.fromkeys(self.timer_owners.values())
-            for name, span in self.durations(state[self.layout.slot[node]]).items()
+            for name, span in self.durations(node, state[self.layout.slot[node]]).items()
         }
         return Agenda(
             state, enabled, events=events, queues=self.queues.lengths(state), timers=timers
@@ -147,14 +149,19 @@ class EventTable:
         timer = None if owner is None else (owner, subject)
         return ScheduledEvent(step.action, arguments, subject, queue=queue, timer=timer)
 
-    def durations(self, node: Any) -> Mapping[str, Span]:
-        """Return the range of seconds of each timer that a node's state lists."""
-        exact: Mapping[str, Span] = {}
-        if not self.tick or self.has_draw_seed:
-            with suppress(HandlerError):  # the node's timeout step will raise it, without delay
-                exact = timer_ranges(self.layout, node)
+    def exact_durations(self, node: Any) -> Mapping[str, Span]:
+        with suppress(HandlerError):  # the node's timeout step will raise it, without delay
+            return timer_ranges(self.layout, node)
+        return {}
+
+    def durations(self, owner: str, node: Any) -> Mapping[str, Span]:
+        """Return the range of seconds of each timer that the state of the node `owner` lists."""
         if not self.tick:
-            return exact
+            return self.exact_durations(node)
+        last, exact = self.listed.get(owner, (None, {}))
+        if self.has_draw_seed and node.clocks and node.node is not last:
+            exact = self.exact_durations(node)
+            self.listed[owner] = node.node, exact
         spans = {}
         for name, *ticks in node.clocks:
             # The model has rounded each duration to ticks. A drawn one may lie between them.

@@ -32,6 +32,7 @@ from roamcheck.checker.verdicts.verdict import (
     Holds,
     Mistimed,
     Unreachable,
+    Verdict,
     is_outcome_decided,
 )
 from roamcheck.model.compiler.faults.time import Time
@@ -130,6 +131,7 @@ class TimedCheck(NetworkCheck):
         if not self.is_out_of_budget(model, exploration):
             return super().replay(model, exploration)
         goals = {prop.name for prop in model.properties if prop.kind is PropertyKind.REACHABILITY}
+        verdicts: dict[str, Verdict]
         verdicts = {n: Unreachable() if n in goals else Holds() for n in exploration.verdicts}
         verdicts |= {name: exploration.verdicts[name] for name in exploration.paths}
         # The exploration stays incomplete, so that no code beyond the budget counts as unreached.

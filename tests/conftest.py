@@ -191,6 +191,14 @@ def pytest_terminal_summary(terminalreporter, config):
         costs.record_costs(terminalreporter)
 
 
+@pytest.fixture(scope="session", autouse=True)
+def few_runs_of_programs():
+    """Follow a check of programs with 10 real runs. Many draw identifiers only by the way."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("roamcheck.checker.hunts.networks.real_runs.PROGRAM_RUNS", 10)
+        yield
+
+
 @pytest.fixture
 def few_real_runs(monkeypatch):
     """Follow a partly tried draw with 20 to 40 runs. The usual thousand take seconds."""

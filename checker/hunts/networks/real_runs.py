@@ -13,6 +13,7 @@ from contextlib import nullcontext
 from copy import copy
 from dataclasses import replace
 from functools import partial
+from itertools import chain
 from random import Random
 from time import monotonic
 
@@ -24,7 +25,10 @@ from roamcheck.checker.core.results.assembly import stopped_by
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.families.networks.findings import GraphFinding
 from roamcheck.checker.families.networks.settings import NetworkHunt
-from roamcheck.checker.families.networks.system import hunt_of
+from roamcheck.checker.families.networks.system import hunt_of, system_for
+from roamcheck.checker.graphs.adjacency import Graph
+from roamcheck.checker.hunts.sampling.forward_runs import DrawingRuns
+from roamcheck.checker.hunts.sampling.hooks import HuntHooks
 from roamcheck.checker.support.collector import gc_disabled
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.support.output import output_hidden
@@ -45,19 +49,21 @@ from roamcheck.model.compiler.durations import MICROSECONDS, parse_time_limit
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.handler_code import handler_functions
-from roamcheck.nodes.learned import NOTHING_LEARNED
+from roamcheck.nodes.learned import NOTHING_LEARNED, new_draw_seed
 from roamcheck.nodes.recording import Recorder, recorded
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .counterexamples.confirmation import confirm_goal
 from .execution.launcher import Launcher
-from .graph_hunter import GraphHunter
+from .graph_hunter import GraphHunter, GraphRun
 from .long_runs import waits_in_full
 from .runs import FastRun
+from .slow_path import SearchedRun, SearchOrigin, reported_run, sampled_run
 from .system import GraphSystem, with_own_network
 
 LEAST_RUNS = 300  # they meet a failure of 1 run in 100, nineteen times out of twenty
 MOST_RUNS = 1_000
+PROGRAM_RUNS = LEAST_RUNS  # programs get no more, since their runs cost several times as much
 STEP_BUDGET = 25_000  # no run beyond `LEAST_RUNS` begins after this many steps in all
 # A run may take this many steps, or `DEPTH_FACTOR` times the depth of the search if that is more.
 RUN_STEPS, DEPTH_FACTOR = 200, 4
@@ -113,7 +119,7 @@ def unconfirmed(result: Result, why: str) -> Result:
     return replace(result, properties={**result.properties, **unknown}).doubted(why)
 
 
-def left_open(run: FastRun) -> set[str]:
+def left_open(run: GraphRun) -> set[str]:
     """Return the liveness properties on which a run has ended without an answer."""
     return {*run.unchecked, *run.relapsing}
 
@@ -137,7 +143,8 @@ class Runner:
             own = replace(result.system, learned=NOTHING_LEARNED, excluded_failures=())
             hunt = with_own_network(hunt_of(own, range(1, 2), (), None))
         self.has_clocks = any(each.code is Code.UNTRIED_TIMES for each in result.warnings)
-        depth = 0 if self.has_clocks else result.stats.depth  # with clocks, it is mostly ticks
+        # With clocks, the depth is mostly ticks. With deviations, it may be only a bound on steps.
+        depth = 0 if self.has_clocks or result.stats.deviations is not None else result.stats.depth
         self.max_steps = max(RUN_STEPS, DEPTH_FACTOR * depth)
         hunt = replace(hunt, strategy="swarm", max_steps=self.max_steps)
         sample = hunt.system(hunt.sample(hunt.nodes[-1]))
@@ -145,6 +152,10 @@ class Runner:
         with self.hunter.guarded():
             self.functions = handler_functions(sample.network.distinct_nodes())
         self.recorder = Recorder(self.functions)
+        self.has_programs = self.hunter.fast.launcher.obstacle is not None
+        self.least_runs = PROGRAM_RUNS if self.has_programs else LEAST_RUNS
+        self.most_runs = PROGRAM_RUNS if self.has_programs else MOST_RUNS
+        self.programs: dict[str, DrawingRuns | None] = {}  # by the `repr` of each graph
         self.runs = self.steps = self.wait_steps = 0
         self.time_limit = parse_time_limit(sample.network.time_limit)
         self.longest = 0  # the model's time at the end of the longest run, in microseconds
@@ -158,7 +169,7 @@ class Runner:
         began = monotonic()
         try:
             with self.hunter.guarded():
-                while self.runs < LEAST_RUNS or self.has_budget(monotonic() - began):
+                while self.runs < self.least_runs or self.has_budget(monotonic() - began):
                     if not self.names or (first and self.has_violation()):
                         return
                     self.record(self.next_run())
@@ -168,7 +179,7 @@ class Runner:
             self.recorder.stop_monitoring()
 
     def has_budget(self, seconds: float) -> bool:
-        is_spent = self.runs >= MOST_RUNS or self.steps >= STEP_BUDGET
+        is_spent = self.runs >= self.most_runs or self.steps >= STEP_BUDGET
         return not is_spent and has_seconds_left(SPARE_RUNS * seconds / self.runs)
 
     def has_violation(self) -> bool:
@@ -176,19 +187,20 @@ class Runner:
 
     def snapshot(self, seconds: float) -> Progress:
         stats = self.result.stats
-        share = max(self.runs / MOST_RUNS, min(self.runs / LEAST_RUNS, self.steps / STEP_BUDGET))
+        share = min(self.runs / self.least_runs, self.steps / STEP_BUDGET)
+        share = max(share, self.runs / self.most_runs)
         task = f"run {self.runs:,} with real values"
         counts = stats.states, stats.transitions, 0, stats.depth
         return Progress(*counts, stats.seconds + seconds, task=task, share_done=min(1, share))
 
-    def next_run(self) -> FastRun:
+    def next_run(self) -> GraphRun:
         self.hunter.count_run()
         steps = self.steps_to_wait() if self.waits_for_limit() else self.max_steps
         for factor in 1, *EXTENSIONS:
             check_interrupt()
             with gc_disabled():
                 work = partial(self.run_of, max(steps, factor * self.max_steps))
-                run: FastRun = recorded(self.recorder, self.hunter.launched, work)
+                run: GraphRun = recorded(self.recorder, self.hunter.launched, work)
             self.steps += run.length
             if steps > self.max_steps:
                 self.wait_steps += run.length
@@ -208,11 +220,13 @@ class Runner:
         steps = WAITS * self.cut_steps * self.time_limit // max(1, self.cut_time)
         return min(steps, MOST_WAIT_STEPS)
 
-    def run_of(self, max_steps: int, launcher: Launcher) -> FastRun:
+    def run_of(self, max_steps: int, launcher: Launcher) -> GraphRun:
         fast = copy(self.hunter.fast)
         hunt = fast.hunt = replace(fast.hunt, max_steps=max_steps)
         rng = Random(self.runs)
         graph, network, _ = hunt.draw_network(hunt.nodes, rng)
+        if self.has_programs:
+            return self.program_run(hunt, graph, new_draw_seed(rng))
         if self.waits_for_limit() and max_steps > self.max_steps:
             # A busy run waits in full only for a stated limit, which the default is not.
             network = replace(network, time_limit=float(network.time_limit))
@@ -221,11 +235,25 @@ class Runner:
         launcher.selected = (*self.names, NO_EXCEPTION)  # a refuted property would end each run
         return fast.random_run(launcher.start(network, graph, rng), self.runs, rng)
 
-    def record(self, run: FastRun) -> None:
+    def program_run(self, hunt: NetworkHunt, graph: Graph, draw_seed: int) -> SearchedRun:
+        """Return a run that the nodes' runtime has made, or else a search of the compiled graph."""
+        system = system_for(hunt, graph)
+        if repr(graph) not in self.programs:
+            hooks = HuntHooks.of(system.runtime)
+            self.programs[repr(graph)] = hooks.drawing_runs(system, self.result.stats.deviations)
+        runs = self.programs[repr(graph)]
+        origin = SearchOrigin(self.runs, 1, hunt.selected, draw_seed)
+        report = runs and runs.run_drawing(draw_seed, self.names, hunt.max_steps or RUN_STEPS)
+        if runs is None or report is None:
+            return sampled_run(hunt, system.with_draw_seed(draw_seed).builder(), graph, origin)
+        kinds = self.hunter.review.kinds
+        goals = {name for name in report.failures if kinds.get(name) is PropertyKind.REACHABILITY}
+        return replace(reported_run(report, runs, graph, origin), reached=frozenset(goals))
+
+    def record(self, run: GraphRun) -> None:
         """Count a run, and take the verdicts of the goals and failures that are new in it."""
-        hunt = self.hunter.hunt
         self.runs += 1
-        if run.timing is not None:
+        if isinstance(run, FastRun) and run.timing is not None:
             self.longest = max(self.longest, run.timing.end)
             if run.length >= self.max_steps // 2:  # a pause may take only a part of the steps
                 self.cut_steps += run.length
@@ -233,11 +261,19 @@ class Runner:
         self.unjudged.update(left_open(run))
         self.judged |= run.judged - left_open(run)
         for name in sorted(run.reached.intersection(self.names)):
-            self.decide(name, confirm_goal(hunt.system(run.graph), run, name, hunt.strategy)[name])
+            self.decide(name, self.witness(run, name)[name])
         for name in dict.fromkeys(each.property for each in run.failures):
             if name in self.names:
                 finding = self.hunter.confirm(self.hunter.shrink(run.led_by(name)))
                 self.decide(name, self.verdict_of(finding))
+
+    def witness(self, run: GraphRun, goal: str) -> Result:
+        """Return a result with the trace by which a run has reached a goal."""
+        hunt = self.hunter.hunt
+        if isinstance(run, FastRun):
+            return confirm_goal(hunt.system(run.graph), run, goal, hunt.strategy)
+        assert run.confirm is not None
+        return run.confirm(goal)
 
     def decide(self, name: str, prop: PropertyResult) -> None:
         self.names.remove(name)
@@ -250,7 +286,7 @@ class Runner:
     def concluded(self) -> Result:
         """Return the result, in which the runs bound each verdict that they have left standing."""
         result = replace(self.result, unreached=tuple(self.unreached()))
-        if self.runs < LEAST_RUNS:
+        if self.runs < self.least_runs:
             return unconfirmed(result, "the runs with real values ended at a violation")
         untried = untried_values(result.warnings)
         values = " and ".join(dict.fromkeys(untried.values()))
@@ -303,7 +339,8 @@ class Runner:
                 yield CodedWarning(Code.NEVER_JUDGED, f"no run met the trigger of {name}", name)
         # Code that only the runs reach may be impure. But the search has tried the orders of sets.
         known = {each.label for each in self.result.warnings}
-        for each in self.hunter.warnings():
+        of_programs = (runs.warnings() for runs in self.programs.values() if runs)
+        for each in chain(self.hunter.warnings(), *of_programs):
             if each.is_doubt and each.label not in known and each.code not in SKIPPED_ORDERS:
                 yield each
 

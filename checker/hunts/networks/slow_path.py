@@ -30,6 +30,7 @@ from roamcheck.checker.families.networks.settings import NetworkHunt, Refusal
 from roamcheck.checker.families.networks.system import system_for
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.graphs.edits import graph_size, is_drawable, smaller_graphs
+from roamcheck.checker.hunts.sampling.forward_runs import ForwardReport, ForwardRuns
 from roamcheck.checker.hunts.sampling.hooks import HuntHooks
 from roamcheck.checker.hunts.sampling.search import search_system
 from roamcheck.checker.support.interrupts import check_interrupt
@@ -82,6 +83,7 @@ class SearchedRun(HuntRun):
     is_out_of_steps: bool = False
     rest_timed_out: bool = False
     false_in_cycle: tuple[str, ...] = ()
+    relapsing: tuple[str, ...] = ()
     convergence: None = None
     exercise: Exercise | None = None
     doubts: tuple[Doubt, ...] = ()
@@ -114,6 +116,12 @@ def search_graph(
     runs = HuntHooks.of(system.runtime).forward_runs(system, hunt.strategy, hunt.max_steps)
     if runs is None or (report := runs.run(seed, tries)) is None:
         return sampled_run(hunt, system.builder(), graph, origin)
+    return reported_run(report, runs, graph, origin)
+
+
+def reported_run(
+    report: ForwardReport, runs: ForwardRuns, graph: Graph, origin: SearchOrigin
+) -> SearchedRun:
     failures = [Failure(name, Violation(text)) for name, text in report.failures.items()]
     failures += [Failure(name, Violation(name), is_suspected=True) for name in report.suspected]
     return SearchedRun(

@@ -9,7 +9,7 @@ such as a late reply or a crash.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -50,3 +50,16 @@ class ForwardRuns(Protocol):
 
         Deviations that the failure of the property `name` does not need are dropped first.
         """
+
+
+class DrawingRuns(ForwardRuns, Protocol):
+    def run_drawing(
+        self, draw_seed: int, names: Collection[str], max_steps: int
+    ) -> ForwardReport | None:
+        """Make one run with real random values, and judge the properties in `names`.
+
+        Return what `run` would, but with a goal that was reached among the failures.
+        """
+
+    def warnings(self) -> list[CodedWarning]:
+        """Return the warnings of all runs so far, which their reports leave out."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 from roamcheck.nodes.runtime import Hooks
 lazy from roamcheck.checker.core.networks.system import NetworkSystem
 
-lazy from .forward_runs import ForwardRuns
+lazy from .forward_runs import DrawingRuns, ForwardRuns
 lazy from .live_runs import Sampling
 
 
@@ -22,4 +22,8 @@ class HuntHooks(Hooks):
         self, system: NetworkSystem, strategy: str, max_steps: int | None
     ) -> ForwardRuns | None:
         """Return the object that makes a hunt's runs on one network, or None for plain nodes."""
+        return None
+
+    def drawing_runs(self, system: NetworkSystem, deviations: int | None) -> DrawingRuns | None:
+        """Return the object that makes the real runs after a check, or None for plain nodes."""
         return None

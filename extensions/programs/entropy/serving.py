@@ -100,10 +100,6 @@ class ProgramDraws(Draws):
         self.clock.readings.need_absolute()
         return int(self.clock.time.now)
 
-    @override
-    def state(self, assumption: str) -> None:
-        self.effects.precision.assume(self.effects.name, assumption)
-
 
 def call_by_path(path: str, real: Any, /, *arguments: Any, **options: Any) -> Any:
     """Handle a call of a patched C function, made through a reference that bypassed any stub.

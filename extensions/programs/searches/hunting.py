@@ -253,7 +253,7 @@ class ProgramHunt:
         judged = [p.name for p in properties if self.judges(p, natural) or self.judges(p, last)]
         self.builder.verify()  # the deferred guards may add warnings
         caveats = dict(self.caveats(model, natural, last))
-        warnings = self.builder.review().warnings(model, None)
+        warnings = self.warnings_of(model)
         network = self.builder.system.network
         return ForwardReport(
             steps=self.steps,
@@ -271,6 +271,9 @@ class ProgramHunt:
             claims=hop_claims(network, self.builder.guards.texts, judged)
             | {IDLE: bool(self.steps) or is_lone_program(network)},
         )
+
+    def warnings_of(self, model: Model) -> Iterator[CodedWarning]:
+        return self.builder.review().warnings(model, None)
 
     def judges(self, prop: Property, execution: ImprovisedExecution) -> bool:
         if prop.kind in INVARIANTS:

@@ -35,7 +35,7 @@ def outcomes(source):
     """Return the values that an expression has in the first step, and the assumptions."""
     nodes = class_nodes(Network({"p": Drawing(source)}), merges_dicts=False)
     results = nodes.table.react(nodes.initial_states[0]["p"], HandlerCall("p", "start"))
-    return [each.state.peek().result for each in results], " ".join(nodes.precision.assumed)
+    return [each.state.peek().result for each in results], " ".join(nodes.guards.notes)
 
 
 @pytest.mark.parametrize(
@@ -190,8 +190,8 @@ def test_jitter_closes_its_cycle_and_the_verdict_names_its_line(delay, tmp_path)
     program = OneProgram(f"while True: await asyncio.sleep({delay})")
     result = program.check(tmp_path)
     assert result.ok
-    assert not result.warnings
-    assert f"middle of the random number at {program.location(delay)}" in str(result)
+    assert {each.code for each in result.warnings} == {"partly-tried"}
+    assert f"middle of the random number at {program.location(delay)}" in result.warnings[0]
 
 
 def test_a_draw_in_the_constructor_has_one_value_which_the_verdict_states():
@@ -199,7 +199,9 @@ def test_a_draw_in_the_constructor_has_one_value_which_the_verdict_states():
         def __init__(self):
             self.source = str(random.randrange(3))
 
-    assert "__init__" in str(check(Network({"p": Early()})))
+    result = check(Network({"p": Early()}))
+    assert result.passes_strict
+    assert any("__init__" in note for note in result.warnings)
 
 
 def test_stubs_and_harmless_calls_keep_their_meaning(tmp_path):
@@ -226,7 +228,7 @@ def test_a_generator_of_a_module_is_unseeded_until_the_program_seeds_it(use, tmp
             RNG.seed(1)
             assert RNG.random() == random.Random(1).random()
         else:
-            assert f"{RNG.random():.3f}" in ("0.000", "0.500", "1.000")
+            assert RNG.random() != random.Random(1).random()
     """
     assert OneProgram(body, module=f"RNG = random.Random()\n{use}").check(tmp_path).ok
 

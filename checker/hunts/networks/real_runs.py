@@ -13,7 +13,6 @@ from contextlib import nullcontext
 from copy import copy
 from dataclasses import replace
 from functools import partial
-from itertools import chain
 from random import Random
 from time import monotonic
 
@@ -25,9 +24,8 @@ from roamcheck.checker.core.results.assembly import stopped_by
 from roamcheck.checker.core.results.result import PropertyResult, Result
 from roamcheck.checker.families.networks.findings import GraphFinding
 from roamcheck.checker.families.networks.settings import NetworkHunt
-from roamcheck.checker.families.networks.system import hunt_of, system_for
+from roamcheck.checker.families.networks.system import hunt_of
 from roamcheck.checker.graphs.adjacency import Graph
-from roamcheck.checker.hunts.sampling.forward_runs import DrawingRuns
 from roamcheck.checker.hunts.sampling.hooks import HuntHooks
 from roamcheck.checker.support.collector import gc_disabled
 from roamcheck.checker.support.interrupts import check_interrupt
@@ -152,10 +150,9 @@ class Runner:
         with self.hunter.guarded():
             self.functions = handler_functions(sample.network.distinct_nodes())
         self.recorder = Recorder(self.functions)
-        self.has_programs = self.hunter.fast.launcher.obstacle is not None
-        self.least_runs = PROGRAM_RUNS if self.has_programs else LEAST_RUNS
-        self.most_runs = PROGRAM_RUNS if self.has_programs else MOST_RUNS
-        self.programs: dict[str, DrawingRuns | None] = {}  # by the `repr` of each graph
+        self.programs = HuntHooks.of(sample.runtime).drawing_runs(sample, result.stats.deviations)
+        self.least_runs = PROGRAM_RUNS if self.programs else LEAST_RUNS
+        self.most_runs = PROGRAM_RUNS if self.programs else MOST_RUNS
         self.runs = self.steps = self.wait_steps = 0
         self.time_limit = parse_time_limit(sample.network.time_limit)
         self.longest = 0  # the model's time at the end of the longest run, in microseconds
@@ -225,7 +222,7 @@ class Runner:
         hunt = fast.hunt = replace(fast.hunt, max_steps=max_steps)
         rng = Random(self.runs)
         graph, network, _ = hunt.draw_network(hunt.nodes, rng)
-        if self.has_programs:
+        if self.programs:
             return self.program_run(hunt, graph, new_draw_seed(rng))
         if self.waits_for_limit() and max_steps > self.max_steps:
             # A busy run waits in full only for a stated limit, which the default is not.
@@ -237,15 +234,13 @@ class Runner:
 
     def program_run(self, hunt: NetworkHunt, graph: Graph, draw_seed: int) -> SearchedRun:
         """Return a run that the nodes' runtime has made, or else a search of the compiled graph."""
-        system = system_for(hunt, graph)
-        if repr(graph) not in self.programs:
-            hooks = HuntHooks.of(system.runtime)
-            self.programs[repr(graph)] = hooks.drawing_runs(system, self.result.stats.deviations)
-        runs = self.programs[repr(graph)]
+        runs = self.programs
+        assert runs is not None
         origin = SearchOrigin(self.runs, 1, hunt.selected, draw_seed)
-        report = runs and runs.run_drawing(draw_seed, self.names, hunt.max_steps or RUN_STEPS)
-        if runs is None or report is None:
-            return sampled_run(hunt, system.with_draw_seed(draw_seed).builder(), graph, origin)
+        report = runs.run_drawing(draw_seed, self.names, hunt.max_steps or RUN_STEPS)
+        if report is None:
+            system = hunt.system(graph).with_draw_seed(draw_seed)
+            return sampled_run(hunt, system.builder(), graph, origin)
         kinds = self.hunter.review.kinds
         goals = {name for name in report.failures if kinds.get(name) is PropertyKind.REACHABILITY}
         return replace(reported_run(report, runs, graph, origin), reached=frozenset(goals))
@@ -339,8 +334,8 @@ class Runner:
                 yield CodedWarning(Code.NEVER_JUDGED, f"no run met the trigger of {name}", name)
         # Code that only the runs reach may be impure. But the search has tried the orders of sets.
         known = {each.label for each in self.result.warnings}
-        of_programs = (runs.warnings() for runs in self.programs.values() if runs)
-        for each in chain(self.hunter.warnings(), *of_programs):
+        of_programs = self.programs.warnings() if self.programs else ()
+        for each in (*self.hunter.warnings(), *of_programs):
             if each.is_doubt and each.label not in known and each.code not in SKIPPED_ORDERS:
                 yield each
 

@@ -135,6 +135,7 @@ PASSED = [
 def test_the_verdict_on_a_draw(tmp_path, monkeypatch, kind, body, codes):
     if ExitCode.VIOLATED in codes:
         monkeypatch.undo()  # a rare branch may need all the real runs
+        monkeypatch.setattr("roamcheck.checker.hunts.networks.real_runs.PROGRAM_RUNS", 300)
     result = roamcheck.check(written(tmp_path, body, kind), first=True)
     assert result.exit_code in codes, result.warnings
 

@@ -28,6 +28,7 @@ def test_a_bug_that_needs_an_untried_value_fails_and_replays(bug, options, tmp_p
 def test_a_pass_is_bounded_and_states_its_runs(options, tmp_path):
     result = OneProgram("self.result = uuid.uuid4()").check(tmp_path, **options)
     assert result.passes_strict
+    assert "30 runs with real random values" in str(result)
     assert (result.stats.real_runs.runs, result["as_expected"].bounded) == (30, True)
 
 

@@ -1,5 +1,7 @@
 """Loading models from real project layouts, and parsing their parameters."""
 
+import os
+import py_compile
 import sys
 from importlib import import_module
 from pathlib import Path
@@ -180,3 +182,59 @@ def test_only_installed_modules_get_bytecode(may_write, monkeypatch):
     assert cached == [library] * may_write
     assert sys.meta_path == finders
     assert sys.dont_write_bytecode is not may_write
+
+
+def edit_after_caching(path):
+    """Cache a module with `STEP = 1`, and raise the step to 7 within the same second."""
+    write(path, "STEP = 1")
+    os.utime(path, (1e9 + 0.1,) * 2)
+    py_compile.compile(path, invalidation_mode=py_compile.PycInvalidationMode.TIMESTAMP)
+    write(path, "STEP = 7")
+    os.utime(path, (1e9 + 0.9,) * 2)
+
+
+BY_PATH = """
+from importlib.util import module_from_spec, spec_from_file_location
+limits = module_from_spec(spec_from_file_location("limits", "limits.py"))
+limits.__loader__.exec_module(limits)
+"""
+
+
+@pytest.mark.parametrize("may_write", [True, False])
+@pytest.mark.parametrize(
+    ("helper", "source"),
+    [
+        pytest.param("limits.py", model(), id="helper"),
+        pytest.param("limits/__init__.py", model(), id="package"),
+        pytest.param("shop/limits.py", model("from shop import limits"), id="submodule"),
+        pytest.param("limits.py", model("lazy import limits"), id="lazy"),
+        pytest.param("limits.py", model("", "import limits"), id="late"),
+        pytest.param("limits.py", model(BY_PATH), id="by-path"),
+    ],
+)
+def test_stale_bytecode_is_not_run(helper, source, may_write, monkeypatch):
+    monkeypatch.setattr(sys, "dont_write_bytecode", not may_write)
+    edit_after_caching(helper)
+    write("net.py", source)
+    assert check("net.py")["small"].trace is not None
+
+
+def test_a_helper_that_the_caller_got_from_stale_bytecode_is_imported_again(monkeypatch):
+    edit_after_caching("limits.py")
+    write("net.py", model())
+    monkeypatch.syspath_prepend(Path.cwd())
+    try:
+        assert import_module("limits").STEP == 1
+        assert check("net.py")["small"].trace is not None
+    finally:
+        del sys.modules["limits"]
+
+
+def test_a_network_from_python_imports_late_from_source(monkeypatch):
+    edit_after_caching("limits.py")
+    write("net.py", model("", "import limits"))
+    monkeypatch.syspath_prepend(Path.cwd())
+    try:
+        assert check(import_module("net").build())["small"].trace is not None
+    finally:
+        del sys.modules["net"], sys.modules["limits"]

@@ -17,7 +17,6 @@ from roamcheck.nodes.snapshot import Waiting
 from .discarded import COPIES
 from .ending import is_listening
 from .frames import is_program_code, module_of, suspended_frames
-from .time.timeline import YEAR
 from .waits import Waits
 
 LOCKING = ("Lock.acquire", "Semaphore.acquire")
@@ -28,8 +27,7 @@ def waiting_of(program: Any) -> Waiting:
     """Return what a program that gets no further input waits for."""
     loop = program._loop
     clock = loop.clock
-    has_hidden_timers = bool(clock.timers.distant) and clock.time.horizon <= YEAR
-    has_timers = clock.timers.pending or any(clock.silenced()) or has_hidden_timers
+    has_timers = clock.timers.pending or any(clock.silenced())
     if has_timers or loop.jobs or loop.is_busy():
         return Waiting(has_work=True)
     tasks = [task for task in COPIES.tasks_of(program).values() if not task.done()]

@@ -446,7 +446,7 @@ class ProgramPresenter(NodePresenter):
     def silenced_timers(self, trace: Trace) -> Sequence[str]:
         """Return warnings if the trace relies on a timer that a setting keeps from firing.
 
-        The settings are `clock_limit` and `dormant_timers`, which only programs have.
+        The settings are `clock_limit`, `dormant_timers` and `horizon`, which only programs have.
         """
         if not any(map(holds_program, trace.model.initial_states[trace.initial_index])):
             return ()

@@ -1,9 +1,9 @@
 """Warn if a counterexample may exist only because one of the user's settings silences a timer.
 
-The settings `clock_limit` and `dormant_timers` bound the search by keeping timers from firing. That
-can look like a bug in two ways. The program may hang, although the timer would have ended the wait.
-Or a later timer may fire while the silenced one does not, which real time forbids. In any other
-trace, the silenced timer is merely not due yet.
+The settings `clock_limit`, `dormant_timers` and `horizon` bound the search by keeping timers from
+firing. That can look like a bug in two ways. The program may hang, although the timer would have
+ended the wait. Or a later timer may fire while the silenced one does not, which real time forbids.
+In any other trace, the silenced timer is merely not due yet.
 """
 
 from __future__ import annotations
@@ -16,7 +16,11 @@ from roamcheck.programs.runtime.time.timers import Timer
 from .reruns import Life
 from .steps import is_loop_timeout, lives_around, programs_in, timeout_scene
 
-FIXES = {"clock_limit": "raise clock_limit", "dormant_timers": "use clock_limit instead"}
+FIXES = {
+    "clock_limit": "raise clock_limit",
+    "dormant_timers": "use clock_limit instead",
+    "horizon": "raise horizon",
+}
 
 
 def silence_notes(trace: Trace) -> Iterator[str]:

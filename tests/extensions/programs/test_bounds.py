@@ -1,4 +1,4 @@
-"""`clock_limit` and `dormant_timers`: what they cut off, and what a verdict says about that."""
+"""`clock_limit`, `dormant_timers` and `horizon`: what they cut off, and what a verdict says."""
 
 import asyncio
 import time
@@ -74,6 +74,7 @@ def checked(program, **keywords):
             ({"clock_limit": 3.7, "tick": 0.5}, None, 8),
             ({"clock_limit": 3, "tick": 1}, 1, 7),
             ({"dormant_timers": ("Counter.count",)}, None, 1),
+            ({"horizon": 0.5}, None, 1),
             ({"dormant_timers": {f"{__name__}.Counter.count"}}, None, 1),
         ],
         rows=3,
@@ -95,13 +96,42 @@ def test_a_violation_within_the_limit_owes_nothing_to_it():
 
 
 @pytest.mark.parametrize("latency", [None, 1])
-def test_a_limit_that_cuts_nothing_is_no_bound(latency):
-    result = checked(Sleeper(2, clock_limit=3), eventually_always=[done], latency=latency)
+@pytest.mark.parametrize("setting", ["clock_limit", "horizon"])
+def test_a_limit_that_cuts_nothing_is_no_bound(setting, latency):
+    result = checked(Sleeper(2, **{setting: 3}), eventually_always=[done], latency=latency)
     assert result[done].cells()[0] == "holds"
 
 
+@pytest.mark.parametrize("options", [{}, {"deviations": 1}, {"engine": "reference"}])
+@pytest.mark.parametrize(("wait", "is_cut"), [(60, True), (float("inf"), False)])
+def test_a_horizon_that_silences_a_timer_is_a_bound(wait, is_cut, options):
+    network = Network({"a": Sleeper(wait, horizon=30)}, always=[lambda a: not a.done])
+    result = check(network, **options)
+    assert result.ok
+    assert ("horizon of a" in (result.stats.bounds or "")) == is_cut
+
+
+class Lease(Counter):
+    async def main(self):
+        self.granted = time.monotonic()
+
+    def is_held(self):
+        return time.monotonic() - self.granted < 60
+
+
+@pytest.mark.parametrize("setting", ["clock_limit", "horizon"])
+def test_a_setting_that_hides_an_expiry_from_a_property_is_a_bound(setting):
+    def held(a):
+        return a.is_held()
+
+    assert not checked(Lease(), always=[held]).ok
+    assert f"{setting} of a" in checked(Lease(**{setting: 30}), always=[held])[held].bounds
+
+
 @pytest.mark.parametrize("kind", ["eventually_always", "when_quiescent"])
-@pytest.mark.parametrize("settings", [{"clock_limit": 1}, {"dormant_timers": ("nap",)}])
+@pytest.mark.parametrize(
+    "settings", [{"clock_limit": 1}, {"dormant_timers": ("nap",)}, {"horizon": 1}]
+)
 def test_a_hang_names_the_bound_that_causes_it(kind, settings):
     result = checked(Sleeper(2, **settings), **{kind: [done]})[done]
     (note,) = result.to_json()["silenced_timers"]

@@ -1,8 +1,8 @@
 """Store the timers that a checked asyncio program has set, in place of asyncio's heap.
 
 The layout of a heap depends on its history, and a heap keeps cancelled timers. Both would make
-equivalent states differ. So timers are kept in lists, in order of creation. Each timer is in one
-list only, and cancelled timers are dropped at the end of each step.
+equivalent states differ. So timers are kept in lists, in order of creation. Cancelled timers are
+dropped at the end of each step.
 
 The *horizon* is the user's setting for the longest timer that fires. `precision` collects the
 warnings and assumptions of the verdict, and `name` is the node's name.
@@ -40,7 +40,8 @@ class Timers:
         self.time = time
         self.due: list[TimerHandle] = []  # these run in the loop's next iteration
         self.pending: list[Timer] = []  # these wait for their deadlines
-        self.distant: list[TimerHandle] = []  # beyond the horizon: these never fire
+        self.distant: list[TimerHandle] = []  # beyond the horizon or a year: these never fire
+        self.beyond_horizon: list[Timer] = []  # the distant timers that the horizon has silenced
 
     def add_timer(self, handle: TimerHandle, deadline: float) -> None:
         """Add a timer for a future deadline. Beyond the horizon or a year, it never fires.
@@ -54,19 +55,23 @@ class Timers:
             self.precision.assume(self.name, "a timer of {} that is over a year away never fires")
         if deadline - self.time.now > min(self.time.horizon, YEAR):
             self.distant.append(handle)
+            if deadline == math.inf or self.time.horizon > YEAR:
+                return
+            timers = self.beyond_horizon
         else:
             self.precision.note_span(self.name, (deadline - self.time.now) / SECOND)
-            self.pending.append(
-                Timer(
-                    deadline=int(deadline),
-                    handle=handle,
-                    era=self.time.era,
-                    place=place_of(sys._getframe(1)),
-                    duration=int(deadline) - self.time.now,
-                    functions=functions,
-                    is_on_time=self.time.is_on_time,
-                )
+            timers = self.pending
+        timers.append(
+            Timer(
+                deadline=int(deadline),
+                handle=handle,
+                era=self.time.era,
+                place=place_of(sys._getframe(1)),
+                duration=int(deadline) - self.time.now,
+                functions=functions,
+                is_on_time=self.time.is_on_time,
             )
+        )
 
     def next_timer(self) -> Timer | None:
         return min(self.pending, key=lambda timer: timer.deadline, default=None)
@@ -77,7 +82,9 @@ class Timers:
     def apply_horizon(self) -> None:
         """Move the timers beyond the horizon to `distant`, once `__init__` has set the horizon."""
         last = self.time.now + self.time.horizon
-        self.distant += [timer.handle for timer in self.pending if timer.deadline > last]
+        silenced = [timer for timer in self.pending if timer.deadline > last]
+        self.beyond_horizon += silenced
+        self.distant += [timer.handle for timer in silenced]
         self.pending = [timer for timer in self.pending if timer.deadline <= last]
 
     def release(self, last: int) -> None:
@@ -95,6 +102,7 @@ class Timers:
         self.due = [handle for handle in self.due if not handle.cancelled()]
         self.pending = [timer for timer in self.pending if not timer.handle.cancelled()]
         self.distant = [handle for handle in self.distant if not handle.cancelled()]
+        self.beyond_horizon = [each for each in self.beyond_horizon if not each.handle.cancelled()]
 
     def warn_of_order(self) -> None:
         """Warn if a later arrival of some input could have swapped two timers.

@@ -1,23 +1,25 @@
 """Search again without each unstated assumption on which a pass has relied; see `unstated.py`.
 
-If the verdicts stay, nothing is said. Otherwise the result gets a doubt, with the counterexample.
+If the verdicts stay, the pass stands. Otherwise the result gets a doubt, with the counterexample.
 A second search that cannot finish leaves a doubt too, since the pass may still be wrong.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
 from roamcheck.checker.counterexamples.wording.display import display_name
+from roamcheck.checker.support.facts import Coverage
 from roamcheck.checker.support.options import EngineOptions
+from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.checker.verdicts.verdict import Holds, Unreachable
 from roamcheck.model.compiler.faults.registry import opens_connections
 from roamcheck.nodes.errors import RoamcheckError
-from roamcheck.nodes.support.call_limit import TooManyCalls
+from roamcheck.nodes.support.call_limit import TooManyCalls, recorded_inputs
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .networks.buildable import BuildableNetwork
@@ -29,9 +31,11 @@ from .unstated import (
     ATOMIC_HANDLERS,
     EARLY_TIMEOUTS,
     LATE_ACCEPTS,
+    MAX_EARLY_TIMEOUTS,
     TICK,
     TRANSPORT,
     Assumption,
+    early_timeouts,
 )
 lazy from .diagnosis.connections import piles_up_connections
 
@@ -40,9 +44,12 @@ GROWTH = 20  # a second search stops at this many times the size of the first
 LEAST_STATES = 100_000
 LEAST_PROGRAM_STATES = 1_000
 LEAST_DEPTH = 500
-# Calls of handlers cost far more than states. Those after an early timeout have a lower limit: its
+# Calls of handlers cost far more than states. Each early timeout adds less to their limit: its
 # copies lengthen the channels, which multiplies the outcomes of each loss.
 TIMEOUT_GROWTH, LEAST_CALLS = 5, 75_000
+# Code that counts its timeouts must be searched with this many, enough for "more than five missed".
+COUNTED_TIMEOUTS = 6
+CHEAP_STATES = 8_000  # after a search of at most this size, one more early timeout is always tried
 # A search that cannot end can only add a counterexample to the doubt. So it gets `GROWTH` times the
 # states of the first search only within this range, and beyond it twice those states.
 BRIEF_STATES = 3_000, 20_000
@@ -70,8 +77,10 @@ def size_limit(first_size: int, system: BuildableNetwork) -> int:
 
 
 def call_limit(first_calls: int, trial: Trial) -> int:
-    growth = TIMEOUT_GROWTH if trial.assumption == EARLY_TIMEOUTS else GROWTH
-    return max(LEAST_CALLS, growth * first_calls)
+    if trial.assumption.keyword != EARLY_TIMEOUTS.keyword:
+        return max(LEAST_CALLS, GROWTH * first_calls)
+    count: int = trial.assumption.dropping
+    return count * max(LEAST_CALLS, TIMEOUT_GROWTH * first_calls)
 
 
 def limited(
@@ -132,7 +141,8 @@ def with_assumptions_tried[R: Result](
             if not trial.signs:
                 result = replacing(result, trial, [trial.assumption.untried("it is accepted")])
         elif not result.stats.interrupted:
-            result = tried(result, trial, search, gate)
+            attempt = tried_timeouts if trial.assumption == EARLY_TIMEOUTS else tried
+            result = attempt(result, trial, search, gate)
     return result
 
 
@@ -197,6 +207,60 @@ def tried[R: Result](result: R, trial: Trial, search: Callable[[Trial], Result],
         doubts = TICK.signs(second.warnings)
     doubts += [PILED_UP] * (PILED_UP in second.warnings and not failed)
     return replacing(result, trial, doubts)
+
+
+def tried_timeouts[R: Result](
+    result: R, trial: Trial, search: Callable[[Trial], Result], gate: Gate
+) -> R:
+    """Search with 1, 2, 3… early timeouts, so that a doubt names the fewest that fail.
+
+    If a property holds throughout, the result says how many were tried.
+    """
+    sizes: list[int] = []
+
+    def measured(trial: Trial) -> Result:
+        second = search(trial)
+        if second.stats.complete:
+            sizes.append(second.stats.states)
+        return second
+
+    with recorded_inputs() as inputs:
+        for assumption, is_needed in growing_timeouts(sizes, inputs):
+            latest = tried(result, trial._replace(assumption=assumption), measured, gate)
+            doubts = assumption.signs(latest.warnings)
+            doubted = {doubt.subject for doubt in doubts}
+            has_failed = len(latest.warning_traces) > len(result.warning_traces)
+            if None in doubted and not (is_needed or has_failed or latest.stats.interrupted):
+                break
+            result = latest
+            names = [name for name in trial.names if name not in doubted]
+            if None in doubted or (names == [NO_EXCEPTION] and gate.objections(doubts)):
+                return result
+            trial = Trial(assumption, [], names)
+    note = Coverage("untested", f"more than {plural(trial.assumption.dropping, 'early timeout')}")
+    return replace(result, stats=replace(result.stats, notes=(*result.stats.notes, note)))
+
+
+def growing_timeouts(
+    sizes: Sequence[int], inputs: Collection[object]
+) -> Iterator[tuple[Assumption, bool]]:
+    """Yield the assumption with ever more early timeouts, and whether a pass needs that search.
+
+    The caller runs each search within `recorded_inputs`, and appends its number of states to
+    `sizes`. If the latest timeout has brought some handler a new input, the code may be counting
+    them, and the next search is needed. Otherwise more timeouts mostly lengthen the channels, and
+    a doubt would be needless. The searches then go on only while they are cheap, since a bug may
+    need timeouts of several nodes.
+    """
+    is_needed = True
+    for count in range(1, MAX_EARLY_TIMEOUTS + 1):
+        known = len(inputs)
+        yield early_timeouts(count), is_needed
+        if len(sizes) > 1 and sizes[-1] == sizes[-2]:  # no execution has that many
+            return
+        is_needed = len(inputs) > known and count < COUNTED_TIMEOUTS
+        if not is_needed and max(sizes, default=0) > CHEAP_STATES:
+            return
 
 
 def why_undecided(second: Result, name: str) -> str:

@@ -94,6 +94,7 @@ class Assumption(NamedTuple):
 EARLY_TIMEOUTS = Assumption(
     Code.UNTRIED_TIMEOUT, "early_timeouts", 1, 0, "a timer fires while a message is in flight"
 )
+MAX_EARLY_TIMEOUTS = 10  # the most that are tried in one execution
 TRANSPORT = Assumption(
     Code.TRANSPORT, "transport", "tcp", "link", "a new connection overlaps the end of an old one"
 )
@@ -121,3 +122,11 @@ ASSUMPTIONS = (
     EXITS_WITH_MAIN,
     TICK,
 )
+
+
+def early_timeouts(count: int) -> Assumption:
+    """Return EARLY_TIMEOUTS with a fault that may happen `count` times."""
+    if count == 1:
+        return EARLY_TIMEOUTS
+    fault = f"timers fire {count} times while a message is in flight"
+    return EARLY_TIMEOUTS._replace(dropping=count, fault=fault)

@@ -12,10 +12,11 @@ from dataclasses import replace
 from roamcheck.checker.core.check_system import check_system
 from roamcheck.checker.core.networks.buildable import BuildableNetwork
 from roamcheck.checker.core.networks.system import NetworkSystem
-from roamcheck.checker.core.second_search import Trial, relies_on, size_limit
-from roamcheck.checker.core.unstated import ASSUMPTIONS, ATOMIC_HANDLERS, Assumption
+from roamcheck.checker.core.second_search import Trial, growing_timeouts, relies_on, size_limit
+from roamcheck.checker.core.unstated import ASSUMPTIONS, ATOMIC_HANDLERS, EARLY_TIMEOUTS, Assumption
 from roamcheck.checker.support.options import EngineOptions
 from roamcheck.nodes.errors import RoamcheckError
+from roamcheck.nodes.support.call_limit import recorded_inputs
 from roamcheck.nodes.warning_codes import CodedWarning
 
 from .interval import format_interval
@@ -43,17 +44,42 @@ def with_assumptions_tried(
             doubts = [each for each in found if each.code is assumption.code]
             results = [replacing(each, signs, doubts) for each in results]
         else:
-            nodes = [each.subject for each in signs if each.subject]
+            results = [replacing(each, signs, []) for each in results]
+            results = tried(results, Trial(assumption, signs, ()), system, limits, analyse)
+    return results
+
+
+def tried(
+    results: list[ProbabilityResult],
+    trial: Trial,
+    system: NetworkSystem,
+    limits: EngineOptions,
+    analyse: Analyse,
+) -> list[ProbabilityResult]:
+    """Return `results` with the doubts about one assumption.
+
+    Early timeouts are added one by one, until a violation becomes likelier.
+    """
+    nodes = [each.subject for each in trial.signs if each.subject]
+    sizes: list[int] = []
+    with recorded_inputs() as inputs:
+        is_counted = trial.assumption == EARLY_TIMEOUTS
+        series = growing_timeouts(sizes, inputs) if is_counted else [(trial.assumption, True)]
+        for assumption, is_needed in series:
+            if not is_needed:  # an analysis costs far more than a search of its states
+                break
             try:
                 others = analyse(assumption.dropped_from(system, nodes), limits)
             except RoamcheckError as error:
                 doubt = assumption.untried(str(error).partition("\n")[0])
-                results = [replacing(each, signs, [doubt]) for each in results]
-                continue
+                return [replacing(each, [], [doubt]) for each in results]
             if others[0].stats.interrupted:
                 raise KeyboardInterrupt
+            sizes.append(others[0].stats.states)
             pairs = zip(results, others, strict=True)
-            results = [compared(replacing(one, signs, []), two, assumption) for one, two in pairs]
+            doubted = [compared(one, two, assumption) for one, two in pairs]
+            if any(new.warnings != old.warnings for new, old in zip(doubted, results, strict=True)):
+                return doubted
     return results
 
 

@@ -17,6 +17,7 @@ class TooManyCalls(ModelError):
 class Calls(local):
     count = 0
     limit = inf
+    inputs: set[object] | None = None  # see `recorded_inputs`
 
     def add(self, outcomes: int) -> None:
         """Count a call once for each of its outcomes, since each is tabled as a step."""
@@ -35,3 +36,13 @@ def limited_calls(most: int) -> Iterator[None]:
         yield
     finally:
         CALLS.limit = former
+
+
+@contextmanager
+def recorded_inputs() -> Iterator[set[object]]:
+    """Collect the distinct inputs of handlers: the node, its state, the event and its arguments."""
+    former, CALLS.inputs = CALLS.inputs, set()
+    try:
+        yield CALLS.inputs
+    finally:
+        CALLS.inputs = former

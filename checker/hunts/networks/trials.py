@@ -21,8 +21,10 @@ from roamcheck.checker.core.unstated import (
     ATOMIC_HANDLERS,
     EARLY_TIMEOUTS,
     LATE_ACCEPTS,
+    MAX_EARLY_TIMEOUTS,
     TICK,
     Assumption,
+    early_timeouts,
 )
 from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.counterexamples.wording.display import display_name
@@ -69,6 +71,8 @@ class TryingHunter(GraphHunter):
         tries = tries_for(run, seed)
         for assumption in self.relied_on(run, signs) if tries else ():
             nodes = {sign.subject for sign in signs[assumption] if sign.subject}
+            if assumption == EARLY_TIMEOUTS:  # code that counts its timeouts needs several
+                assumption = early_timeouts(1 + seed % MAX_EARLY_TIMEOUTS)
             hunter = self.trying(assumption.changes(nodes))
             try:
                 with gc_disabled():
@@ -147,8 +151,10 @@ def trial_of(
         running = launcher.start(hunter.hunt.network(graph), graph, rng)
         if number % FRESH_PERIOD == 0 or isinstance(usual, SearchedRun):
             run = hunter.fast.random_run(running, number, rng)
-        elif assumption in (ATOMIC_HANDLERS, EARLY_TIMEOUTS):  # these faults are steps
-            with_fault = with_cut_handler if assumption == ATOMIC_HANDLERS else with_early_timeout
+        elif assumption.keyword in (ATOMIC_HANDLERS.keyword, EARLY_TIMEOUTS.keyword):
+            # These faults are steps.
+            with_timeouts = partial(with_early_timeouts, assumption.dropping)
+            with_fault = with_cut_handler if assumption == ATOMIC_HANDLERS else with_timeouts
             follow = methodcaller("follow", [*with_fault(usual.steps, rng)])
             run = hunter.fast.scripted_run(follow, rng, None, running)
         else:
@@ -166,14 +172,14 @@ def window_of(places: Sequence[int], rng: Random) -> Sequence[int]:
     return places[start : start + OFFERS]
 
 
-def with_early_timeout(steps: Sequence[GraphStep], rng: Random) -> Iterator[GraphStep]:
-    """Yield the steps with a timer that fires just before a random message arrives."""
+def with_early_timeouts(count: int, steps: Sequence[GraphStep], rng: Random) -> Iterator[GraphStep]:
+    """Yield the steps with a timer that fires `count` times before a random message arrives."""
     window = window_of([k for k, step in enumerate(steps) if step.action == "deliver"], rng)
     for position, step in enumerate(steps):
         if position in window:
             node, peer = rng.sample(step.nodes, 2)
-            yield GraphStep("early", (node,), peer)
-            yield GraphStep("early", (peer,), node)
+            yield from [GraphStep("early", (node,), peer)] * count
+            yield from [GraphStep("early", (peer,), node)] * count
         yield step
 
 

@@ -2,7 +2,7 @@
 
 * A *bound* stops the search short of executions that the model has. It never gives a plain `holds`.
 * An *assumption*, such as a budget of faults, says which executions the model has. A pass lists it.
-* Any other keyword describes the protocol, its inputs or its properties, and cuts nothing.
+* Any other keyword describes the protocol, its moves or its properties, and cuts nothing.
 """
 
 import asyncio
@@ -152,10 +152,12 @@ def pubsub_keywords():
         ),
         (
             lambda: names_of(Free) | names_of(Assumptions) | names_of(Heartbeats),
-            """periods lost late publish client_moves broker_moves link_failures link_changes merges
-            crashes volatile_crashes losses repeats subscribe unsubscribe join in_flight bounce
-            client_links radio lossy notice world""".split(),
-            "misses",
+            [
+                *("periods", "misses", "lost", "late", "losses", "repeats", "radio", "lossy"),
+                *("in_flight", "bounce", "client_links", "notice", "world"),
+            ],
+            """publish client_moves broker_moves link_failures link_changes merges crashes
+            volatile_crashes subscribe unsubscribe join""",
         ),
     ],
     ids=["networks", "pubsub", "scenarios", "tables of scenarios"],

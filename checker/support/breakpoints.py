@@ -12,6 +12,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from types import CodeType
+from typing import Any
 
 from roamcheck.nodes.analysis.origins import location
 from roamcheck.nodes.guards.barrier import THIS_THREAD
@@ -44,6 +45,27 @@ class SkippedBreakpoints:
 def debugger_name() -> str:
     """Return PYTHONBREAKPOINT as Python takes it: "" for pdb, and "0" for no debugger."""
     return "" if sys.flags.ignore_environment else os.environ.get("PYTHONBREAKPOINT", "")
+
+
+def attached_debugpy() -> Any:
+    """Return the module `debugpy` if an editor such as VS Code debugs this process, else None."""
+    debugpy = sys.modules.get("debugpy") if "pydevd" in sys.modules else None
+    return debugpy if debugpy is not None and debugpy.is_client_connected() else None
+
+
+def mute_debugpy(is_muted: bool) -> None:
+    """Make this thread pass the editor's breakpoints, or stop at them again."""
+    if debugpy := attached_debugpy():
+        debugpy.trace_this_thread(not is_muted)
+
+
+@contextmanager
+def debugpy_muted() -> Iterator[None]:
+    mute_debugpy(True)
+    try:
+        yield
+    finally:
+        mute_debugpy(False)
 
 
 @contextmanager

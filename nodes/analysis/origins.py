@@ -13,7 +13,7 @@ from contextlib import suppress
 from enum import Enum, auto
 from functools import cache
 from hashlib import sha256
-from types import CodeType, ModuleType
+from types import CodeType, FrameType, ModuleType
 from typing import Any
 lazy from base64 import urlsafe_b64encode
 
@@ -28,6 +28,8 @@ DIAGNOSTIC_PACKAGES = frozenset(
     | {"pytest", "_pytest", "hypothesis", "coverage", "debugpy", "IPython", "ipykernel"}
     | {"rich", "loguru", "structlog", "tqdm", "colorama", "icecream", "matplotlib"}
 )
+DEBUGGER_MODULES = ("pydevd", "_pydevd_")  # the prefixes of pydevd, the debugger inside debugpy
+DEBUGGER_WRAPPERS = "_pydev_bundle."  # they start threads and processes for the model too
 # Large packages with internal caches, which are treated like the standard library.
 GENERAL_PACKAGES = frozenset(
     {"attr", "attrs", "typing_extensions", "six", "pydantic", "pydantic_core"}
@@ -137,12 +139,23 @@ def classify(name: str, file: object) -> Origin:
         and not is_installed_elsewhere(name, file)
     ):
         return Origin.USER
-    if package in DIAGNOSTIC_PACKAGES:
+    if package in DIAGNOSTIC_PACKAGES or package.startswith(DEBUGGER_MODULES):
         return Origin.DIAGNOSTIC
     if package in sys.stdlib_module_names or package in GENERAL_PACKAGES:
         return Origin.STANDARD
     # A module without a file was defined interactively or dynamically.
     return Origin.LIBRARY if file else Origin.USER
+
+
+def is_debuggers_call(frame: FrameType | None) -> bool:
+    """Return whether pydevd has made a call, perhaps through the standard library or a wrapper."""
+    while frame is not None:
+        module = str(frame.f_globals.get("__name__"))
+        is_wrapper = module.startswith(DEBUGGER_WRAPPERS)
+        if not is_wrapper and origin_of(frame.f_globals) not in (Origin.STANDARD, Origin.CHECKER):
+            return module.startswith(DEBUGGER_MODULES)
+        frame = frame.f_back
+    return False
 
 
 def module_origin(name: object) -> Origin:

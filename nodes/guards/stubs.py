@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 lazy from pkgutil import resolve_name
 
 from roamcheck.nodes.analysis.bytecode import nested_code
-from roamcheck.nodes.analysis.origins import top_level
+from roamcheck.nodes.analysis.origins import is_debuggers_call, top_level
 from roamcheck.nodes.analysis.syntax_trees import parse
 from roamcheck.nodes.class_node import CURRENT, Node
 from roamcheck.nodes.errors import ModelError
@@ -251,7 +251,8 @@ def dispatcher(
 
     def dispatch(*args: Any, **kwargs: Any) -> Any:
         node = getattr(CURRENT.value, "node", None)
-        if node is None:
+        # At a breakpoint, the debugger waits and reads the clock on top of the handler's frame.
+        if node is None or ("pydevd" in sys.modules and is_debuggers_call(sys._getframe(1))):
             return original(*args, **kwargs)
         note_call()
         return stub(node, *args, **kwargs)

@@ -1,4 +1,4 @@
-"""Replay a stored execution (a trace) under pdb, so that a `breakpoint()` in user code stops.
+"""Replay a stored execution (a trace) under pdb or debugpy, and stop at the user's breakpoints.
 
 A trace does not store the choices made within its steps. Finding them runs handlers several times,
 which would hit breakpoints needlessly. So a silent *rehearsal* finds the choices first.
@@ -25,7 +25,13 @@ from roamcheck.checker.core.loading.watchdog import untimed_calls
 from roamcheck.checker.core.results.rebuilt import path_in
 from roamcheck.checker.core.system import ModelBuilder, System
 from roamcheck.checker.counterexamples.traces.trace import Trace
-from roamcheck.checker.support.breakpoints import SkippedBreakpoints, debugger_name
+from roamcheck.checker.support.breakpoints import (
+    SkippedBreakpoints,
+    attached_debugpy,
+    debugger_name,
+    debugpy_muted,
+    mute_debugpy,
+)
 from roamcheck.checker.support.output import HandlerOutput, output_shown
 from roamcheck.checker.support.text import escape_controls
 from roamcheck.model.interface import Model
@@ -131,6 +137,7 @@ def debug(trace: Trace, only_step: int | None = None) -> str | None:
     def mute(is_muted: bool) -> None:
         number, _ = headings[min(done, len(headings) - 1)]
         debugger.is_muted = is_muted or only_step not in (None, number)
+        mute_debugpy(debugger.is_muted)
         sys.breakpointhook = skipping if debugger.is_muted else hook
 
     def run(model: Model) -> None:
@@ -152,7 +159,7 @@ def debug(trace: Trace, only_step: int | None = None) -> str | None:
             finally:
                 mute(True)
 
-    with trace.system.runtime.uncollected(), suppress(*CANNOT_GO_ON):
+    with debugpy_muted(), trace.system.runtime.uncollected(), suppress(*CANNOT_GO_ON):
         builder.with_model(run)
     if debugger.has_quit or done == len(headings):
         return None
@@ -160,8 +167,8 @@ def debug(trace: Trace, only_step: int | None = None) -> str | None:
 
 
 def own_hook() -> Callable[..., Any] | None:
-    """Import the debugger that PYTHONBREAKPOINT names, unless that is pdb. Raises UsageError."""
-    name = debugger_name()
+    """Return the hook of PYTHONBREAKPOINT or of the editor, or None for pdb. Raises UsageError."""
+    name = debugger_name() or ("debugpy.breakpoint" if attached_debugpy() else "")
     if name in ("", "pdb.set_trace"):
         return None
     try:

@@ -25,7 +25,7 @@ from types import CoroutineType, FrameType
 from typing import Any, NoReturn, Protocol
 
 from roamcheck.nodes import module_roles as roles
-from roamcheck.nodes.analysis.origins import top_level
+from roamcheck.nodes.analysis.origins import is_debuggers_call, top_level
 from roamcheck.nodes.class_node import Effects
 from roamcheck.nodes.guards.barrier import THIS_THREAD, find_caller, install_audit_hook
 from roamcheck.nodes.guards.external import declaration
@@ -183,9 +183,10 @@ def is_forbidden() -> bool:
     """Return whether the current call comes from a program's step, and so must be refused.
 
     Calls through `platform` are allowed: its subprocesses only find facts that stay the same during
-    a check.
+    a check. So are those of a debugger that has stopped in the step.
     """
-    if THIS_THREAD.program_rule is None:  # only `refusing` sets it
+    # Only `refusing` sets the rule.
+    if THIS_THREAD.program_rule is None or is_debuggers_call(sys._getframe(1)):
         return False
     return top_level(find_caller(sys._getframe(1)).function) != "platform"
 

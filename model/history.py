@@ -26,7 +26,7 @@ from types import MethodType
 from typing import Any, NamedTuple
 
 from roamcheck.nodes.class_node import Blueprint, Node, handler_effects
-from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.errors import ModelError, as_assertion
 from roamcheck.nodes.objects.forms import Form, UnsupportedState
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.objects.thawing import thaw
@@ -348,7 +348,10 @@ class Linearizations:
             result = method(*call.args, **dict(call.kwargs))
         except ModelError, MemoryError, RecursionError:  # these say nothing about the order
             raise
-        except Exception as error:
+        except BaseException as raised:
+            error = as_assertion(raised)
+            if not isinstance(error, Exception):
+                raise
             # A traceback that ends here means that the method's body was never entered.
             is_entered = error.__traceback__ is not None and error.__traceback__.tb_next is not None
             if isinstance(error, TypeError) and isinstance(method, MethodType) and not is_entered:

@@ -13,6 +13,7 @@ the assertion passed. In `answered`, no assertion follows, so None may well mean
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dis import Bytecode, Instruction, hasjrel
 from functools import lru_cache, partial
@@ -33,6 +34,7 @@ from .tracing import started_frames
 # Instructions that may lie between a result and its `return`, to leave a loop or a conditional.
 KEEPS_RESULT = ("SWAP", "POP_TOP", "POP_ITER", "NOP", "EXTENDED_ARG", "JUMP_FORWARD")
 MAKES_TEXT = ("BUILD_STRING", "FORMAT_SIMPLE", "FORMAT_WITH_SPEC")
+PYTEST_ASSERTIONS = ("fail", "raises", "warns", "RaisesGroup")
 MAX_DEPTH = 4  # of helpers that call helpers
 
 
@@ -125,19 +127,26 @@ def asserting_names(
     variables = {n: function.__globals__[n] for n in code.co_names if n in function.__globals__}
     variables |= closure_of(function)
     owners = [*variables.values(), *classes]
+    if "pytest" in code.co_names:  # the function may import it itself
+        owners.append(sys.modules.get("pytest"))
     names = set()
     for name in (*code.co_names, *code.co_freevars):
         members = (getattr_static(owner, name, None) for owner in owners)
-        values = map(plain_function, (variables.get(name), *members))
+        values = [*map(plain_function, (variables.get(name), *members))]
         callees = [unwrap(value) for value in values if type(value) is FunctionType]
         own = [callee for callee in callees if is_user_path(callee.__code__.co_filename)]
         if own:
             is_asserting = all(only_asserts(f, classes, (*callers, function)) for f in own)
         else:  # as in `numpy.testing` and `unittest`
-            is_asserting = name.startswith("assert")
+            is_asserting = name.startswith("assert") or any(map(is_pytest_assertion, values))
         if is_asserting:
             names.add(name)
     return frozenset(names)
+
+
+def is_pytest_assertion(value: object) -> bool:
+    pytest = sys.modules.get("pytest")
+    return pytest is not None and any(value is getattr(pytest, name) for name in PYTEST_ASSERTIONS)
 
 
 def only_asserts(function: Any, classes: Sequence[type], callers: tuple[Any, ...]) -> bool:

@@ -14,7 +14,7 @@ from operator import itemgetter
 from typing import Any, NamedTuple
 
 from roamcheck.model.interface import Property, PropertyKind, State
-from roamcheck.nodes.errors import RebuildModel
+from roamcheck.nodes.errors import RebuildModel, as_assertion
 from roamcheck.nodes.support.inspection import signature_of
 
 from .direct import DirectExecutor
@@ -166,7 +166,9 @@ class Observer:
         for name, function, arguments, usual in group.instances if only is None else only:
             try:
                 result = function(*arguments(nodes))
-            except Exception:
+            except BaseException as error:
+                if not isinstance(as_assertion(error), Exception):
+                    raise
                 result = not usual
             if result is not usual and not (result is None and name in self.asserting):
                 suspects.append(name)

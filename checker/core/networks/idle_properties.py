@@ -34,6 +34,7 @@ from roamcheck.nodes.analysis.bytecode import CONSTANT_LOADS
 from roamcheck.nodes.analysis.none_results import is_numpy_bool
 from roamcheck.nodes.analysis.origins import origin_of
 from roamcheck.nodes.analysis.tracing import started_frames
+from roamcheck.nodes.errors import failures_as_assertions
 from roamcheck.nodes.guards.barrier import contained
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 lazy from roamcheck.model.classes.lowering import Lowering
@@ -130,7 +131,7 @@ def constant_result(compiler: NetworkCompiler, func: PropertyFunction) -> bool |
         name: tripwire(trip, read_net if name == "net" else trip)
         for name in required_parameters(func)
     }
-    with suppress(Exception):
+    with suppress(Exception), failures_as_assertions():
         # Block side effects, but don't report them: they may occur only with dummy arguments.
         with contained(compiler.net.harmless), started_frames() as frames:
             result = callable_by_name(func)(**arguments)

@@ -28,6 +28,7 @@ from queue import Queue
 from typing import Any, NamedTuple, Protocol, override
 
 from roamcheck.nodes.class_node import CURRENT, Effects, Node, handler_effects, reachable
+from roamcheck.nodes.errors import as_assertion
 from roamcheck.nodes.learned import FORMER, SettingKey
 from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.support.inspection import is_a
@@ -381,7 +382,10 @@ class JobRun:
             return None
         except Refused:  # the step reports it
             return lambda: None
-        except (Exception, SystemExit, asyncio.CancelledError) as error:
+        except BaseException as raised:
+            error = as_assertion(raised)
+            if not isinstance(error, Exception | SystemExit | asyncio.CancelledError):
+                raise
             # As in a task, these fail the check even if the program handles them.
             if isinstance(error, AssertionError | MemoryError):
                 job.loop.errors.append(error)

@@ -153,7 +153,7 @@ def test_enumeration_says_that_z3_needs_ctypes(tmp_path):
 
 @pytest.mark.parametrize("kind", ["class", "program"])
 def test_only_the_documented_attributes_stay_changed(tmp_path, kind):
-    """Keep this in step with the list in docs/nodes.md."""
+    """Keep this in step with the list in docs/internals/cpython.md."""
     (tmp_path / "model.py").write_text(MODEL.format(MODELS[kind]))
     done = run(tmp_path, LEFTOVERS)
     assert (done.returncode, done.stdout.split()) == (0, []), done.stderr

@@ -14,6 +14,7 @@ import networkx as nx
 from roamcheck.nodes.support.parsing import parse_json
 from roamcheck.nodes.support.quoting import show
 
+from .directions import as_listed
 from .size_limit import MAX_NESTING, limit_nodes
 
 NAME_KEYS = ("id", "node_id", "key", "name")
@@ -45,10 +46,13 @@ def parse_node_link(text: str) -> nx.Graph[str]:
     if names and (unlisted := {*linked} - {*names}):
         advice = "list each end as an id in `nodes`, or leave `nodes` out"
         raise ValueError(f"a link ends at {show(min(unlisted))}, which is not a node; {advice}")
-    graph: nx.Graph[str] = nx.DiGraph() if owner.get("directed") is True else nx.Graph()
+    graph: nx.DiGraph[str] = nx.DiGraph()
     graph.add_nodes_from(names)
     graph.add_edges_from(zip(linked[::2], linked[1::2], links, strict=True))
-    return graph
+    is_directed = owner.get("directed")
+    if not isinstance(is_directed, bool):
+        return as_listed(graph)
+    return graph if is_directed else graph.to_undirected(as_view=True)
 
 
 def find_links(document: Any) -> tuple[dict[str, Any], list[Any]]:

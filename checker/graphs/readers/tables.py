@@ -18,6 +18,7 @@ import networkx as nx
 
 from roamcheck.nodes.support.quoting import show
 
+from .directions import as_listed
 from .headers import end_columns, named_columns
 from .lookalikes import refuse_lookalikes, refuse_odd_names
 from .size_limit import limit_nodes
@@ -52,7 +53,7 @@ def parse_table(text: str) -> nx.Graph[str]:
     separator = separator_of(text)
     rows = split_rows(text, separator)
     head = [*islice(rows, LAYOUT_ROWS)]
-    graph: nx.Graph[str] = nx.Graph()
+    graph: nx.DiGraph[str] = nx.DiGraph()
     if not head:
         return graph
     header, columns = layout_of(head)
@@ -63,11 +64,12 @@ def parse_table(text: str) -> nx.Graph[str]:
             data = dict.fromkeys(keys + ATTRIBUTE.findall(row.skipped), True)
             graph.add_edges_from([(*ends(row, columns, header, separator), data)])
             limit_nodes(graph)
-    refuse_odd_names(graph, has_header=bool(header.cells))
+    undirected = graph.to_undirected(as_view=True)
+    refuse_odd_names(undirected, has_header=bool(header.cells))
     if not header.cells:
         links = {row.number: ends(row, columns, header, separator) for row in head}
-        refuse_lookalikes(graph, links, text)
-    return graph
+        refuse_lookalikes(undirected, links, text)
+    return as_listed(graph)
 
 
 def separator_of(text: str) -> str:

@@ -116,6 +116,14 @@ class NetworkHooks(Hooks):
         """
         return {}
 
+    def ruled_out(self) -> Sequence[str]:
+        """Return phrases for the common situations that the network's bounds rule out."""
+        return ()
+
+    def two_subscriber_settings(self, given: Collection[str]) -> Mapping[str, object]:
+        """Return parameter values for a small check with two subscribers, if one is the default."""
+        return {}
+
     def default_bounds(self, given: Collection[str]) -> Sequence[str]:
         """Return the names of the bounds, such as "events", that still have their defaults."""
         return ()

@@ -105,7 +105,8 @@ class Ending(NamedTuple):
         cause: Why the run did not pass, in one sentence.
         places: The lines of the user's code that the cause concerns, each as "FILE:LINE …".
         facts: The further rows. Each is a `Fact`, or a plain string that is shown as a note.
-        commands: What to run next, the best first. The later commands are shown only with `-v`.
+        commands: What to run next, the best first.
+        shown_commands: How many of the commands are shown without `-v`.
         refused: The codes of the warnings that strict mode has refused.
         exit_code: The command's exit code. It is pointed out if it differs from `word.exit_code`.
         exit_reason: Why the two codes differ. Empty if the code explains itself, as 130 does.
@@ -121,6 +122,7 @@ class Ending(NamedTuple):
     places: Sequence[str] = ()
     facts: Sequence[str] = ()
     commands: Sequence[Command] = ()
+    shown_commands: int = 1
     refused: Sequence[str] = ()
     exit_code: ExitCode | None = None
     exit_reason: str = ""

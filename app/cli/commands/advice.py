@@ -8,9 +8,9 @@ one, unlike the "real" one, both ends detect a disconnect at once.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
+from sys import maxsize
 
 from roamcheck.app.cli.terminal.next_steps import again, given_words, model_flags
 from roamcheck.checker.core.results.result import Result
@@ -26,6 +26,8 @@ lazy from roamcheck.checker.questions.samples import AnyHunt, GraphHunt
 lazy from roamcheck.spec.readings import REPAIRED
 
 lazy from .limit_advice import network_hunt, variant_hunt
+
+MAX_SHARED_BROKERS = 2  # with two subscribers, a scope of larger trees takes too long
 
 
 def further_checks(question: Check | Deviations, result: Result) -> Iterator[Command]:
@@ -99,29 +101,49 @@ def with_ideal_world(ending: Ending, ideal: Result) -> Ending:
     )
 
 
-def with_races(
+def with_other_bounds(
     ending: Ending, question: Check | Deviations | GraphScopes, result: Result
 ) -> Ending:
-    """After a pass, add to `ending` a command that also checks overlapping moves (races).
+    """After a pass, add to `ending` commands that check two subscribers, and overlapping moves.
 
-    A model may disable races by default, since they would fail designs that rule them out.
+    A model may disable such races by default, since they would fail designs that rule them out.
     """
-    if not result.ok or not (settings := result.system.racing_settings()):
+    if not result.ok:
         return ending
-    racing = replace(question, params={**(question.params or {}), **settings})
-    # Suggest nothing if the user's function, which may wrap `pubsub.model`, refuses or ignores
-    # these parameters.
-    with suppress(ModelError, UsageError):
-        with output_hidden():
-            system = replace(racing, world=result.system.world).load()
-        if system.fault_model_lines() == result.system.fault_model_lines():
-            return ending
-        words = ["check", str(question.target), *model_flags(racing, result)]
-        if isinstance(question, GraphScopes):
-            sizes = as_sizes("--nodes", question.nodes) or ()
-            words += ["--nodes", f"{min(sizes)}-{max(sizes)}"]
-        words += result.gate.options()
-        command = Command.of(*words, "--first", purpose="to check with races on")
+    settings = result.system.two_subscriber_settings()
+    two = check_with(settings, question, result, "to check two subscribers", MAX_SHARED_BROKERS)
+    races = check_with(result.system.racing_settings(), question, result, "to check with races on")
+    if races:
         ending = ending.adding(Fact("untested", "by default, moves do not race"))
-        return ending._replace(commands=[command, *ending.commands])
-    return ending
+    commands = [*filter(None, (two, races))]
+    return ending._replace(
+        commands=[*commands, *ending.commands], shown_commands=len(commands) or 1
+    )
+
+
+def check_with(
+    settings: Mapping[str, object],
+    question: Check | Deviations | GraphScopes,
+    result: Result,
+    purpose: str,
+    max_nodes: int = maxsize,
+) -> Command | None:
+    """Return the command that repeats a check with these values of the model's parameters.
+
+    Return None if the user's function, which may wrap `pubsub.model`, refuses or ignores them.
+    """
+    if not settings:
+        return None
+    changed = replace(question, params={**(question.params or {}), **settings})
+    try:
+        with output_hidden():
+            system = replace(changed, world=result.system.world).load()
+        if system.fault_model_lines() == result.system.fault_model_lines():
+            return None
+    except ModelError, UsageError:
+        return None
+    words = ["check", str(question.target), *model_flags(changed, result)]
+    if isinstance(question, GraphScopes):
+        sizes = [min(size, max_nodes) for size in as_sizes("--nodes", question.nodes) or ()]
+        words += ["--nodes", f"{min(sizes)}-{max(sizes)}"]
+    return Command.of(*words, *result.gate.options(), "--first", purpose=purpose)

@@ -28,7 +28,7 @@ lazy from .advice import (
     with_acknowledged_links,
     with_bursts,
     with_ideal_world,
-    with_races,
+    with_other_bounds,
 )
 lazy from .counts import coverage, print_counts
 lazy from .papers.costs import cost_record, countable_config, print_cost
@@ -114,7 +114,7 @@ def print_target(
         if any(step.action == "lose" for trace in result.traces.values() for step in trace.steps):
             ending = with_acknowledged_links(ending, result, paths[0])
         if result.ok:
-            ending = with_bursts(with_races(ending, question, result), question, result)
+            ending = with_bursts(with_other_bounds(ending, question, result), question, result)
         if is_both:
             ending = with_ideal_world(ending, results[1])
         reporter.conclude(ending)

@@ -15,7 +15,7 @@ from roamcheck.checker.verdicts.exit_code import ExitCode
 from roamcheck.checker.verdicts.verdict import Progress
 from roamcheck.model.worlds import WORLDS
 
-from .advice import with_bursts, with_ideal_world, with_races
+from .advice import with_bursts, with_ideal_world, with_other_bounds
 from .hunt_output import FindingOutput
 lazy from .network_hunt import GraphOutput
 lazy from .papers.hunt import HuntOutput
@@ -48,7 +48,7 @@ def check_sizes(reporter: Reporter, question: Scopes | GraphScopes) -> ExitCode:
             real = result
             ending = own_ending
             if ending and isinstance(question, GraphScopes):
-                ending = with_races(ending, question, result)
+                ending = with_other_bounds(ending, question, result)
             ending = ending and with_bursts(ending, question, result)
         elif ending:
             ending = with_ideal_world(ending, result)

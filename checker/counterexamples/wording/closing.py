@@ -61,7 +61,7 @@ def closing_lines(ending: Ending, is_verbose: bool = False, paint: Paint = unpai
             *verdict_lines(ending, paint),
             *clue_lines(ending.clues, text_width(), paint, is_verbose),
             *row_lines(violated | below, paint),
-            *help_lines(ending.commands[:1], paint),
+            *help_lines(ending.commands[: ending.shown_commands], paint),
         ]
 
     while below and height(block(unpainted)) > SCREEN_ROWS:
@@ -71,7 +71,7 @@ def closing_lines(ending: Ending, is_verbose: bool = False, paint: Paint = unpai
     lines: list[str] = []
     if is_verbose:
         lines += row_lines(by_label(fact for fact in facts if needs_verbose(fact, ending)), paint)
-        lines += help_lines(ending.commands[1:], paint)
+        lines += help_lines(ending.commands[ending.shown_commands :], paint)
     lines += row_lines(above, paint)
     return [*lines, "", *block(paint)] if lines else block(paint)
 

@@ -103,6 +103,9 @@ class GraphScopesSystem(FamilySystem):
         """Return the settings that let moves overlap, taken from a single graph's network."""
         return first_system(self.hunt, self.hunt.nodes[-1]).racing_settings()
 
+    def two_subscriber_settings(self) -> Mapping[str, object]:
+        return first_system(self.hunt, self.hunt.nodes[-1]).two_subscriber_settings()
+
     def builder(self) -> NoReturn:
         raise UsageError("a check with nodes has no single model; set the graph instead")
 

@@ -8,17 +8,16 @@ taken only where the model needs one, to make the deferred items overdue.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
 
 from roamcheck.checker.counterexamples.traces.countdowns import without_countdowns
 from roamcheck.checker.verdicts.verdict import Counterexample, StepFailed, nontermination
 from roamcheck.model.compiler.steps import action_of
-from roamcheck.model.interface import Disabled, State, Step, failed_constraint, fire, step_input
+from roamcheck.model.interface import Disabled, State, failed_constraint, fire
 from roamcheck.native.extension import Place
 from roamcheck.nodes.errors import HandlerError, ReplayMismatch
 from roamcheck.nodes.violation import Violation
 
-from .places import WAITS
+from .places import WAITS, timer_of
 from .search import Finding, Path, Raised, ZoneSearch
 
 
@@ -73,14 +72,6 @@ class Walk:
         if after != self.state:
             self.steps.append(len(self.model.steps) - 1)
             self.state = after
-
-
-def timer_of(step: Step, state: State) -> str | None:
-    """Return the timer that a step fires, if it is a timeout."""
-    if step.action != "timeout" or step.serves is None or step.fairness_class is None:
-        return None
-    fairness_class: Any = step.fairness_class(step_input(step, state))
-    return str(fairness_class[-1])
 
 
 def counterexample(search: ZoneSearch, finding: Finding, ends_at_rest: bool) -> Counterexample:

@@ -37,7 +37,7 @@ from roamcheck.checker.engines.memoized.memo_tables import (
 )
 from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.model.compiler.durations import ENDLESS_TICK
-from roamcheck.model.interface import Model, Slot, Step
+from roamcheck.model.interface import Model, Slot, State, Step, step_input
 from roamcheck.native.extension import Place
 from roamcheck.nodes.interface import MarkedState
 
@@ -192,7 +192,7 @@ class Places(MemoTables):
         if not guard:
             yield from self.transitions(place.row, False)
             return
-        item, bound, makes_ready, may_ripen = self.guard(place, guard)
+        item, _, makes_ready, may_ripen = self.guard(place, guard)
         is_served = False
         if makes_ready:
             ready = self.with_item(place.row, item, item.tag)
@@ -201,9 +201,9 @@ class Places(MemoTables):
             ]
             for step, after in self.transitions(ready, False, cases):
                 if after and item.tag not in self.tagged[item.slot][after[item.slot]].sources:
-                    is_served |= self.model.steps[step].kind.is_node_step
+                    is_served = is_served or self.serves(self.model.steps[step], item, ready)
                     yield step, after
-            if bound and item.timer is not None and not is_served:
+            if self.waits_for_rest and item.timer is not None and not is_served:
                 yield WAITS, ready  # a timer that is ready but deferred lets the network rest
         if may_ripen and not is_served:
             ripe = self.with_item(place.row, item, 0)
@@ -211,6 +211,16 @@ class Places(MemoTables):
                 if self.waits_for_rest and not self.counts_to_deadlines:
                     raise NeedsDeadlines
                 yield WAITS, ripe
+
+    def serves(self, step: Step, item: Item, row: Row) -> bool:
+        """Return whether a step that removes an item delivers that message, or fires that timer.
+
+        A timer whose minimum is 0 is always ready, and may cancel or restart a deferred timer. But
+        it need not fire yet, so time must be able to pass the deferred timer's deadline.
+        """
+        if not step.kind.is_node_step:
+            return False
+        return item.timer is None or timer_of(step, self.state(row)) == item.timer
 
     def source(self, place: Place, guard: int) -> Row:
         """Return the row in which the steps under a guard are taken."""
@@ -235,6 +245,14 @@ def uses_item(step: Step, slot: Slot) -> bool:
     if step.action == "lose":
         return slot in (step.footprint.takes, *step.footprint.reads[:1])
     return step.action in ("deliver", "timeout") and step.serves == slot
+
+
+def timer_of(step: Step, state: State) -> str | None:
+    """Return the timer that a step fires, if it is a timeout."""
+    if step.action != "timeout" or step.serves is None or step.fairness_class is None:
+        return None
+    fairness_class: Any = step.fairness_class(step_input(step, state))
+    return str(fairness_class[-1])
 
 
 def with_counters(value: Any, recount: Recount) -> Any:

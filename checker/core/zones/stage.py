@@ -94,7 +94,9 @@ class ZoneStage(NetworkCheck):
             with suppress(ReplayMismatch):
                 return replace(found, failed=paths.failure(search, raised))
             return found
-        found = self.concluded(search, {*skipped, *doubted}, not search.queue.waiting)
+        # A search may be stopped at its last zone. It is incomplete, since no cycle was sought.
+        is_complete = not (stopped or search.queue.waiting)
+        found = self.concluded(search, {*skipped, *doubted}, is_complete)
         return replace(found, stopped=None if stopped == DECIDED else stopped)
 
     def run_until_stopped(self, search: ZoneSearch, observe: Observer | None) -> str | None:
@@ -110,7 +112,7 @@ class ZoneStage(NetworkCheck):
             queue.expand_next()
             if is_first and search.findings and is_outcome_decided(model, search.findings):
                 return DECIDED
-            if queue.stored >= next_review:
+            if queue.waiting and queue.stored >= next_review:
                 next_review += next_review // 2
                 if self.is_answered(search):
                     return ANSWERED_EARLY

@@ -360,3 +360,57 @@ def test_an_error_in_a_property_keeps_a_violation_that_is_already_known():
     result = check(heartbeats(31, always=[never_suspects, divides]))
     assert result["never_suspects"].failed
     assert [each.code for each in result.warnings] == ["unfinished-search"]
+
+
+class Scanning(Node):
+    """Defers its beat during a scan, whose end restarts or cancels the beat."""
+
+    def __init__(self, beat, restarts):
+        self.beat = beat
+        self.restarts = restarts
+        self.is_scanning = True
+        self.is_late = False
+
+    def start(self):
+        self.set_timer("beat", self.beat)
+        self.set_timer("late", 45)
+        self.set_timer("scanned", (0, 60))
+
+    def timeout(self, name):
+        if name == "late":
+            self.is_late = self.is_scanning
+        elif name == "scanned":
+            self.is_scanning = False
+            self.cancel_timer("beat")
+            if self.restarts:
+                self.set_timer("beat", self.beat)
+        elif self.is_scanning:
+            return LATER
+
+
+def is_punctual(phone):
+    return not phone.is_late
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("beat", [30, (20, 30)], ids=str)
+def test_time_passes_a_deferred_timer_that_another_timer_could_remove(beat, restarts):
+    result = check(Network({"phone": Scanning(beat, restarts)}, latency=1, always=[is_punctual]))
+    assert by_zones(result)
+    assert result["is_punctual"].trace.time == 45
+
+
+def test_a_search_that_is_stopped_at_its_last_zone_proves_no_liveness_property():
+    def stays_trusting(watcher):
+        return not watcher.suspects
+
+    network = Network(
+        {"watcher": Watcher()},
+        latency=1,
+        when_quiescent=[trusts],
+        eventually_always=[stays_trusting],
+    )
+    result = check(network, first=True)
+    assert by_zones(result)
+    assert result["trusts"].failed
+    assert result["stays_trusting"].undecided

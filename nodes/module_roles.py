@@ -46,6 +46,13 @@ IO_MODULES = (
     *below(f"{CHECKER}core.", "check", "dispatch", "loading"),
     *below(f"{CHECKER}engines.", "auto", "handover", "symmetry", "compiled", "memoized"),
 )
+# These start the checker's threads and processes. A library that they call has wrapped the start,
+# as Sentry and debuggers do.
+STARTING_MODULES = (
+    *below(CHECKER, "support.forks", "cluster.actions", "cluster.gateway", "sweeps.stores.parquet"),
+    *below(CHECKER, "engines.compiled.workers", "hunts.sampling.hypothesis_calls"),
+    *below(f"{APP}cli.", "terminal.report", "commands.explore"),
+)
 # These call only the model's code, so whatever they call is under test.
 MODEL_PACKAGES = (
     *(NATIVE, NODES, SPEC, MODEL),

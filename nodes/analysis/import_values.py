@@ -21,6 +21,11 @@ MAX_MEMBERS = 200  # the most members of a real collection that are inspected
 MAPPINGS = (dict, frozendict)
 COLLECTIONS = (list, tuple, set, frozenset, range, *MAPPINGS)
 SET_ORDER = "the order of a set"
+PICKED = "a member that a library took from a set"
+TIE = "a tie"
+# What `varying_reads.py` has seen during imports, by file and by the line and column at which the
+# user's expression ends: one of the three causes above, or a call such as "uuid.uuid4()".
+OBSERVED: dict[str, dict[tuple[int | None, int | None], set[str]]] = {}
 
 CLOCKS = ("time", "monotonic", "perf_counter", "process_time", "thread_time", "clock_gettime")
 # The functions whose result differs between processes, whatever their arguments.

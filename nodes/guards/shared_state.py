@@ -284,10 +284,7 @@ class SharedState:
         self.schedule()
 
     def is_harmless(self, path: str) -> bool:
-        """Return whether `harmless` names the variable or its owner, with or without the module."""
-        # With a dot around each component, including "[key]", only whole components match.
-        dotted = f".{path.replace('[', '.[')}."
-        return any(f".{name.replace('[', '.[')}." in dotted for name in self.harmless)
+        return is_declared(self.harmless, path)
 
     def is_in_harmless_object(self, target: object) -> bool:
         """Return whether `target` is, or is part of, an object that `harmless` names.
@@ -365,3 +362,10 @@ def is_boilerplate(watch: Watch) -> bool:
     if type(target) is FunctionType:
         return vars(target).keys() <= {"__wrapped__"}
     return False
+
+
+def is_declared(harmless: Iterable[str], path: str) -> bool:
+    """Return whether `harmless` names a variable or its owner, with or without the module."""
+    # With a dot around each component, including "[key]", only whole components match.
+    dotted = f".{path.replace('[', '.[')}."
+    return any(f".{name.replace('[', '.[')}." in dotted for name in harmless)

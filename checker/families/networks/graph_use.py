@@ -10,7 +10,9 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
+from random import Random
 from typing import NoReturn
 
 import networkx as nx
@@ -33,6 +35,7 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 from .settings import GRAPH, NetworkHunt, link_list
 
 PROBED_SIZES = 8
+WATCHED_GRAPHS = 8
 
 
 class Unusable:
@@ -97,6 +100,11 @@ def param_warnings(hunt: NetworkHunt, samples: Sequence[NetworkSystem]) -> tuple
 
     For example, in `graph = graph or line(size)`, `size` has no effect once a graph is given.
     """
+    samples, rng = [*samples], Random(0)
+    # The function may draw, or meet a tie, on some graphs only. A hunt's runs do not watch it.
+    for _ in range(WATCHED_GRAPHS if hunt.takes_graph else 0):
+        with suppress(RoamcheckError), output_hidden():
+            samples.append(hunt.system(hunt.draw(hunt.nodes[:PROBED_SIZES], rng)))
     warnings = [*dict.fromkeys(each for sample in samples for each in sample.param_warnings)]
     factory = hunt.factory
     # Only a function that builds a network both with and without a graph can be compared.

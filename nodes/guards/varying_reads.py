@@ -22,7 +22,7 @@ from roamcheck.nodes.analysis.origins import Origin, location, origin_of, top_le
 from roamcheck.nodes.analysis.usage import Read, Usage
 from roamcheck.nodes.support import observer
 from roamcheck.nodes.support.tracers import tracer_restored
-from roamcheck.nodes.values.set_slots import heard, plain_iterator
+from roamcheck.nodes.values.set_slots import heard, listen, plain_iterator
 from roamcheck.nodes.values.sets import has_fixed_hash, usage_of
 lazy from roamcheck.nodes.analysis.operands import Operands, operand_count, operands_in
 
@@ -66,7 +66,7 @@ class Reads(observer.Watcher):
         added = {*MACHINE, *SORTERS, "hash"} - observer.C_NAMES
         observer.C_NAMES.update(added)
         try:
-            return observer.watched(self, heard, self.hear, function)
+            return observer.watched(self, heard, self.hear if self.is_on else None, function)
         finally:
             observer.C_NAMES.difference_update(added)
             for causes, sorter, keys in self.rankings:
@@ -79,7 +79,7 @@ class Reads(observer.Watcher):
             is_text = code.co_filename.startswith("<") and code.co_name == "<module>"  # `eval`
             if not is_text:
                 self.imports.append(frame)
-                self.is_on = origin_of(frame.f_globals) is Origin.USER
+                self.switch()
                 OBSERVED.pop(code.co_filename, None)  # the file may have been edited
                 observer.request(code, observer.EXITS)
         if self.is_on:
@@ -91,9 +91,14 @@ class Reads(observer.Watcher):
     def on_exit(self, code: CodeType, frame: FrameType, result: object) -> None:
         if self.imports and frame is self.imports[-1]:
             self.imports.pop()
-            self.is_on = self.watches_calls
-            if self.imports:
-                self.is_on = origin_of(self.imports[-1].f_globals) is Origin.USER
+            self.switch()
+
+    def switch(self) -> None:
+        """Watch or pause, as the innermost import requires."""
+        self.is_on = self.watches_calls
+        if self.imports:
+            self.is_on = origin_of(self.imports[-1].f_globals) is Origin.USER
+        listen(self.hear if self.is_on else None)
 
     @override
     def on_c_call(self, frame: FrameType, function: Any, first: object) -> None:
@@ -139,7 +144,7 @@ class Reads(observer.Watcher):
 
     def hear(self, source: Any, frame: FrameType, read: int) -> Iterator[Any] | None:
         """Record a read of a set whose order may matter. This is a `SetListener`."""
-        if not self.is_on or top_level(str(frame.f_globals.get("__name__"))) in DEFINERS:
+        if top_level(str(frame.f_globals.get("__name__"))) in DEFINERS:
             return None
         # The source shows what top-level code itself does with a set.
         origin = origin_of(frame.f_globals)

@@ -75,13 +75,15 @@ class Reads(observer.Watcher):
 
     @override
     def on_start(self, code: CodeType, frame: FrameType) -> None:
-        if code.co_name in ("<module>", "_find_and_load") and frame not in self.imports:
-            is_text = code.co_filename.startswith("<") and code.co_name == "<module>"  # `eval`
-            if not is_text:
+        is_top_level = code.co_name == "<module>" and not code.co_filename.startswith("<")
+        if is_top_level or code.co_name == "_find_and_load":
+            if frame not in self.imports:
                 self.imports.append(frame)
-                self.switch()
                 OBSERVED.pop(code.co_filename, None)  # the file may have been edited
                 observer.request(code, observer.EXITS)
+                self.switch()
+        elif not self.is_on:
+            observer.ignore(code)
         if self.is_on:
             observer.request(code, observer.CALLS)
             if not self.imports and origin_of(frame.f_globals) is Origin.USER:
@@ -99,6 +101,8 @@ class Reads(observer.Watcher):
         if self.imports:
             self.is_on = origin_of(self.imports[-1].f_globals) is Origin.USER
         listen(self.hear if self.is_on else None)
+        if self.is_on:
+            observer.wake_all()
 
     @override
     def on_c_call(self, frame: FrameType, function: Any, first: object) -> None:

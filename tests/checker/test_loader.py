@@ -238,3 +238,14 @@ def test_a_network_from_python_imports_late_from_source(monkeypatch):
         assert check(import_module("net").build())["small"].trace is not None
     finally:
         del sys.modules["net"], sys.modules["limits"]
+
+
+def test_a_function_from_python_imports_from_source(monkeypatch):
+    edit_after_caching("limits.py")
+    late_import = "global limits; import limits; return Network"
+    write("net.py", model("").replace("return Network", late_import))
+    monkeypatch.syspath_prepend(Path.cwd())
+    try:
+        assert check(import_module("net").build)["small"].trace is not None
+    finally:
+        del sys.modules["net"], sys.modules["limits"]

@@ -63,6 +63,7 @@ REPEATS = {
     "methods of equal objects": [Watch("a").check, Watch("a").check],
 }
 DISTINCT = {
+    "one object": [closed_over("a")] * 2,
     "defaults": [lambda net, n=n: fine(net, n) for n in "ab"],
     "keyword defaults": [lambda net, *, n=n: fine(net, n) for n in "ab"],
     "equal values of two types": [lambda net, k=k: fine(net, "a") for k in (1, True, 1.0)],

@@ -66,7 +66,8 @@ class Reads(observer.Watcher):
         added = {*MACHINE, *SORTERS, "hash"} - observer.C_NAMES
         observer.C_NAMES.update(added)
         try:
-            return observer.watched(self, heard, self.hear if self.is_on else None, function)
+            result: T = observer.watched(self, heard, self.hear if self.is_on else None, function)
+            return result
         finally:
             observer.C_NAMES.difference_update(added)
             for causes, sorter, keys in self.rankings:
@@ -155,7 +156,8 @@ class Reads(observer.Watcher):
         if origin is Origin.CHECKER or (self.imports and origin is Origin.USER):
             return None
         members = [*plain_iterator(source)]
-        if all(type(each).__hash__ is int.__hash__ or has_fixed_hash(each) for each in members):
+        int_hash: object = int.__hash__
+        if all(type(each).__hash__ is int_hash or has_fixed_hash(each) for each in members):
             return None
         if user_frames(frame) is None or usage_of(frame, members, read) is Usage.FREE:
             return None

@@ -93,7 +93,10 @@ class Rerun(Reads):
 
     def network(self, build: Callable[[], Network]) -> Network:
         """Return `build()`, whose output is hidden, and which cannot change the outside world."""
-        stubs = [(builtins, "open", self.open), (io, "open", self.open)]
+        stubs: list[tuple[object, str, Any]] = [
+            (builtins, "open", self.open),
+            (io, "open", self.open),
+        ]
         stubs += [] if self.varies_order else [(builtins, "hash", self.hash)]
         with contained(), HandlerOutput().diverted(), ExitStack() as undo:
             for generator in {GLOBAL_RANDOM, *self.first.states}:

@@ -62,6 +62,8 @@ class Reads(observer.Watcher):
     @tracer_restored()
     def run[T](self, function: Callable[[], T]) -> T:
         """Return `function()`, and watch it."""
+        # The first `listen` may import ctypes, and the watcher calls it again at each import.
+        heard(None, bool)
         # These calls are too common to report to the watchers of handlers, so they are taken back.
         added = {*MACHINE, *SORTERS, "hash"} - observer.C_NAMES
         observer.C_NAMES.update(added)

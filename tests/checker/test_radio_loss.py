@@ -1,9 +1,11 @@
 """A measurement's losses have the rate and the bursts that were asked for."""
 
 import json
+import re
 from itertools import groupby
 from statistics import fmean
 
+import pyarrow.parquet as pq
 import pytest
 
 from roamcheck.checker.radio_loss import LossModel, Tosses
@@ -85,3 +87,16 @@ def test_lost_events_come_back_but_lost_control_messages_do_not(tmp_path):
 def test_an_impossible_radio_is_refused(tmp_path, loss, reason):
     done = measure(tmp_path, *(f"--loss={each}" for each in loss))
     assert (done.returncode, reason in " ".join(done.stderr.split())) == (2, True), done.stderr
+
+
+@pytest.mark.parametrize("loss", [["--loss=0"], []], ids=["delivery", "hunt"])
+def test_the_seed_that_a_sweep_names_repeats_no_run(tmp_path, loss):
+    def run(seed):
+        options = "--protocol=mft-pubsub-r", "--brokers=2", "--moves=1", "--seeds=3", *loss
+        folder = tmp_path / str(seed)
+        done = roamcheck("sweep", *options, f"--seed={seed}", "--master=none", "--out", folder)
+        [fresh] = re.findall(r"fresh runs, use --seed (\d+)", done.stdout)
+        return {*pq.read_table(folder / "jobs")["seed"].to_pylist()}, fresh
+
+    seeds, fresh = run(1)
+    assert (seeds, run(fresh)[0]) == ({1, 2, 3}, {4, 5, 6})

@@ -25,7 +25,7 @@ from roamcheck.nodes.recording import Recorder, recorded
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .linking import LinkedVariant
-from .unreached import VariantLines, called_methods, step_functions
+from .unreached import VariantCode, VariantLines, called_methods, step_functions
 from .variant import Variant
 from .waiting import Fate, fates
 
@@ -51,15 +51,13 @@ class VariantUsage:
 
     Properties do not count, since they run whatever the protocol does. A replaced function reports
     its own calls. Methods of the user's classes are traced instead, by `recorder` or else by a new
-    `Recorder`.
+    `Recorder`. Without a `ScenarioLayout`, the caller must run the handlers through `watch`.
     """
 
-    def __init__(self, layout: ScenarioLayout, recorder: Recorder | None = None) -> None:
+    def __init__(self, layout: VariantCode, recorder: Recorder | None = None) -> None:
         variant = self.variant = cast(LinkedVariant, layout.algorithms)
         self.methods = handler_functions(called_methods(layout))
         self.recorder = recorder or Recorder(WholeMethod(m.code, None) for m in self.methods)
-        if recorder is None and self.methods:
-            vars(layout)["react"] = partial(self.watch, layout.react)
         # Key the functions alike in every process, so that their records can be merged.
         self.functions = {m.key: OwnFunction(m.code.co_qualname, m.code) for m in self.methods}
         for name in step_functions(layout):
@@ -67,8 +65,11 @@ class VariantUsage:
             self.functions[".".join(name)] = OwnFunction(variant.shown_name(name), code)
         self.called_elsewhere: set[str] = set()  # in another model or process
         self.fates: set[tuple[Fate, str]] = set()  # each with its event
-        if recorder is None and layout.protocol.gives_up:
-            vars(layout)["react"] = partial(self.watch_fates, layout, layout.react)
+        if recorder is None and isinstance(layout, ScenarioLayout):
+            if self.methods:
+                vars(layout)["react"] = partial(self.watch, layout.react)
+            if layout.protocol.gives_up:
+                vars(layout)["react"] = partial(self.watch_fates, layout, layout.react)
 
     def watch_fates(
         self, layout: ScenarioLayout, react: Callable[..., Any], name: str, node: Any, *call: Any
@@ -124,6 +125,10 @@ class VariantUsage:
         copies = {".".join(name) for name in self.variant.unedited()}
         return self.functions.keys() - copies or {*self.functions}
 
+    def uncalled_edits(self) -> list[str]:
+        """Return the names of the `edited` functions that have not run."""
+        return names_of(self.functions[key] for key in self.edited - self.called())
+
     def is_untested(self) -> bool:
         """Return whether none of the `edited` functions has run."""
         called = self.called()
@@ -132,7 +137,7 @@ class VariantUsage:
 
     def warnings(self, remedy: str) -> Iterator[CodedWarning]:
         if self.is_untested():
-            names = names_of(self.functions[key] for key in self.edited)
+            names = self.uncalled_edits()
             text = f"the variant is untested, since {', '.join(names)} never ran; {remedy}"
             yield CodedWarning(Code.UNUSED_FUNCTION, text, names[0] if len(names) == 1 else None)
 

@@ -131,6 +131,7 @@ def collect_records(store: Store, jobs: Sequence[Job]) -> list[Row]:
 def flatten(record: Row) -> Row:
     """Return a record as a row of runs.parquet."""
     # "set" is the run's combination, which includes its seed and becomes separate columns. "also"
-    # (the values of --set and --reading) and "world" (the radio parameters) are nested.
-    omitted = ("set", "also", "world", "seed")
+    # (the values of --set and --reading) and "world" (the radio parameters) are nested, as is
+    # "unused_functions".
+    omitted = ("set", "also", "world", "seed", "unused_functions")
     return {**record["set"], **{key: record[key] for key in record if key not in omitted}}

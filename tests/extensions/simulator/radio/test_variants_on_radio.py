@@ -1,5 +1,6 @@
 """The radio sizes, counts and guards what a variant adds."""
 
+import re
 import shutil
 
 import pytest
@@ -78,3 +79,45 @@ def test_resumed_evaluation_repeats_the_runs_of_an_edited_variant(tmp_path):
         file.read_text().replace("protocol = design()", "protocol = design(handler=discard)")
     )
     assert "100.0%" not in roamcheck(*command, "--resume", cwd=tmp_path).stdout
+
+
+HINTS = """
+from dataclasses import dataclass
+
+from roamcheck import variant
+from roamcheck.spec.repaired.state import ArrowBroker
+from roamcheck.spec.rules import Reaction
+
+@dataclass(frozen=True)
+class Hint:
+    hops: int
+
+@dataclass(frozen=True)
+class Own(ArrowBroker):
+    def is_up(self, y):
+        return ArrowBroker.is_up(self, y)
+
+def on_hint(i, z, m, rules):  # nobody sends a Hint
+    return Reaction(i)
+
+protocol = variant("mft-pubsub-r", {})
+"""
+UNUSED = "handlers={Hint: on_hint}"
+SIMULATE = "simulate", "C2", "--protocol=mine.py", *SHORT_OPTIONS
+EVALUATE = "evaluate", "C2", "--speeds=2", "--protocols=mine.py", "--master=none", "--out=o"
+
+
+@pytest.mark.parametrize(
+    ("command", "keywords", "never_ran"),
+    [
+        (SIMULATE, "broker=Own", []),
+        ((*EVALUATE, *SHORT_OPTIONS), f"broker=Own, {UNUSED}", ["on_hint"]),
+        (SIMULATE, UNUSED, ["on_hint"]),
+        (("simulate", "child-above-parent", "--protocol=mine.py"), UNUSED, ["on_hint"]),
+    ],
+)
+def test_code_that_never_ran_is_named(tmp_path, command, keywords, never_ran):
+    (tmp_path / "mine.py").write_text(HINTS.format(keywords))
+    done = roamcheck(*command, "--seeds=1", cwd=tmp_path)
+    assert done.returncode == 0, done.stderr
+    assert re.findall(r"((?:\S+, )*\S+) never ran", " ".join(done.stderr.split())) == never_ran

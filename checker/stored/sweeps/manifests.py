@@ -54,12 +54,24 @@ def upgraded_manifest(stored: Record, job_key: Callable[..., str]) -> Record:
             entry["facts"] = [*parsed_facts(entry["bounds"], default="bounds")]
     if kind == "delivery" and "publisher_links" not in asked:
         asked |= {"publisher_links": "reliable"} if "pause" in asked else FORMER_RULES
+    if kind == "delivery":
+        shapes = asked.get("shapes") or [""] * len(asked["rates"])
+        asked["keyed"] = [*map(_rates_by_key, asked["rates"], shapes)]
     if version == 7:  # it has no "planned", but records each configuration's key
         keys = [entry["key"] for entry in asked["configurations"]]
         if kind == "closure":
             keys = [job_key(key, scope) for key in keys for scope in asked["scopes"]]
         manifest.setdefault("planned", {"keys": keys, "settings": []})
     return manifest
+
+
+def _rates_by_key(first_rate: float, shape: str) -> dict[str, float]:
+    """Return the rates of a loss that was stored as text: "loss of PUB, REP=20%, bursts of 4"."""
+    if not shape.startswith("loss of "):
+        return {}
+    first, *others = shape.removeprefix("loss of ").split(", ")
+    pairs = (each.removesuffix("%").split("=") for each in others if "=" in each)
+    return {first: first_rate} | {key: float(percent) / 100 for key, percent in pairs}
 
 
 def _add_readings(entry: Record, given: Mapping[str, str]) -> None:

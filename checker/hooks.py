@@ -154,7 +154,7 @@ class NetworkHooks(Hooks):
         """Return larger bounds for random runs, if the network has the small ones for `check`."""
         return {}
 
-    def lossy_run(self) -> Any:
+    def lossy_run(self, has_clock: bool = False) -> Any:
         """Return the `ModelRun` class that measures delivery. Raises UsageError."""
         raise UsageError(
             "--brokers with --loss measures delivery, which needs a model from pubsub.model;"

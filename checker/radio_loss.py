@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from hashlib import blake2b
 from itertools import product
 from typing import NamedTuple
@@ -27,14 +28,22 @@ class LossModel(NamedTuple):
     def highest_rate(self) -> float:
         return max([self.rate, *dict(self.keyed).values()])
 
-    def rate_of(self, u: str, v: str, kinds: tuple[str, ...]) -> float:
-        """Return the rate that is given for this direction, or else the highest that applies."""
+    def rate_of(self, u: str, v: str, kinds: tuple[str, ...]) -> tuple[float, Sequence[Key]]:
+        """Return the rate of a message from u to v, and the keys that decide it.
+
+        A key for this direction decides, or else those with the highest rate that applies.
+        """
         if not self.keyed:
-            return self.rate
+            return self.rate, ()
         rates = dict(self.keyed)
+        v = v.partition("-")[0]  # a model's direct message to b2 goes to the relay "b2-line"
         senders, receivers = (u, ROLES[u[0]]), (v, ROLES[v[0]])
-        direct = (rates[pair] for pair in product(senders, receivers) if pair in rates)
-        return next(direct, max(rates.get(key, 0) for key in (*senders, *receivers, *kinds)))
+        for pair in product(senders, receivers):
+            if pair in rates:
+                return rates[pair], [pair]
+        keys = rates.keys() & {*senders, *receivers, *kinds}
+        rate = max((rates[key] for key in keys), default=0)
+        return rate, [key for key in keys if rates[key] == rate]
 
     def chance(self, rate: float, after_loss: bool | None) -> float:
         """Return the chance of a loss, given the fate of the link's last message, if it had one."""
@@ -56,6 +65,9 @@ class Tosses:
         self.loss, self.seed = loss, seed
         self.attempts: dict[str, int] = {}
         self.was_lost: dict[tuple[str, str, float], bool] = {}  # by direction and rate
+        # The messages whose rate each key has decided, and those of them that were lost.
+        self.sent_by_key = {key: 0 for key, _ in loss.keyed}
+        self.lost_by_key = {**self.sent_by_key}
 
     def is_lost(self, position: int, u: str, v: str, subject: str, *kinds: str) -> bool:
         """Return whether the next message from u to v is lost.
@@ -68,8 +80,21 @@ class Tosses:
         key = f"{self.seed} {position} {u} {v} {subject}"
         attempt = self.attempts[key] = self.attempts.get(key, 0) + 1
         coin = blake2b(f"{key} {attempt}".encode(), digest_size=COIN_BYTES)
-        rate = self.loss.rate_of(u, v, kinds)
+        rate, deciding = self.loss.rate_of(u, v, kinds)
         chance = self.loss.chance(rate, self.was_lost.get((u, v, rate)))
         is_lost = int.from_bytes(coin.digest()) < chance * (1 << 8 * COIN_BYTES)
         self.was_lost[u, v, rate] = is_lost
+        for each in deciding:
+            self.sent_by_key[each] += 1
+            self.lost_by_key[each] += is_lost
         return is_lost
+
+    def columns(self) -> dict[str, dict[str, int]]:
+        """Return the counts by key, as a row's columns. Without any loss, nothing was tossed."""
+        if not (self.loss.keyed and self.loss.highest_rate()):
+            return {}
+        counts = {"sent_by_key": self.sent_by_key, "lost_by_key": self.lost_by_key}
+        return {
+            name: {key_label("losses", key): count for key, count in by_key.items()}
+            for name, by_key in counts.items()
+        }

@@ -110,11 +110,15 @@ class PubSubRun(ModelRun):
         self.await_quiescence(BEFORE_SCRIPT, self.pause)
         self.rate = rate
         self.sent = 0
+        self.play()
+        self.collect(self.tally_node().recent)
+        return self.tally(self.received.values())
+
+    def play(self) -> None:
+        """Take each step of the script, and wait for quiescence after it."""
         for position, step in enumerate(self.script()):
             self.perform(position, step)
             self.await_quiescence(position, self.pause)
-        self.collect(self.tally_node().recent)
-        return self.tally(self.received.values())
 
     # ---- the environment -------------------------------------------------------------------------
 

@@ -11,6 +11,7 @@ from dataclasses import fields, replace
 from functools import partial
 from typing import Any
 
+from roamcheck.checker.clock import TimedWorkload
 from roamcheck.checker.delivery import KINDS, Workload
 from roamcheck.model.network import AT_RANDOM, PROPERTY_LISTS, Network, kind_of
 from roamcheck.nodes.class_node import Node
@@ -155,6 +156,8 @@ def notes_on(model: ComparableNetwork, workload: Workload, radio: str) -> Iterat
     sizes = "subscribers", "moves", "overlap", "events", "filters", "topics"
     ignored = ["brokers"] if model.stated_brokers else []
     ignored += [name for name in sizes if name not in model.unstated]
+    if model.latency and isinstance(workload, TimedWorkload):
+        ignored.append("latency")
     topics = {move.args[1] for move in list[Any](model.may) if move.func is env.publish}
     unaffected = {*MOVE_LISTS, "topics" if topics == {TOPIC} else ""}
     unaffected.add("return_lost" if radio == "detected" else "")

@@ -36,17 +36,19 @@ def test_each_direction_has_its_own_channel():
 
 
 @pytest.mark.parametrize(
-    ("u", "v", "kind", "rate"),
+    ("u", "v", "kind", "rate", "keys"),
     [
-        ("b1", "b2", "SUB", 0),
-        ("b1", "b2", "PUB", 0.3),
-        ("s1", "b1", "SUB", 0.1),
-        ("b1", "s2", "PUB", 0.05),
+        ("b1", "b2", "SUB", 0, []),
+        ("b1", "b2", "PUB", 0.3, ["PUB"]),
+        ("s1", "b1", "PUB", 0.3, ["PUB"]),
+        ("b1", "b3-line", "SUB", 0.2, ["b3"]),
+        ("s1", "b1", "SUB", 0.1, ["subscriber"]),
+        ("b1", "s2", "PUB", 0.05, [("broker", "s2")]),
     ],
 )
-def test_a_direction_decides_the_rate_and_else_the_highest_key(u, v, kind, rate):
-    keyed = ("PUB", 0.3), ("subscriber", 0.1), (("broker", "s2"), 0.05)
-    assert LossModel(0.3, keyed).rate_of(u, v, (kind,)) == rate
+def test_a_direction_decides_the_rate_and_else_the_highest_key(u, v, kind, rate, keys):
+    keyed = ("PUB", 0.3), ("subscriber", 0.1), ("b3", 0.2), (("broker", "s2"), 0.05)
+    assert LossModel(0.3, keyed).rate_of(u, v, (kind,)) == (rate, keys)
 
 
 def measure(folder, *options):

@@ -8,8 +8,10 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
 from typing import Any
 
+from roamcheck.checker.clock import TimedWorkload
 from roamcheck.checker.delivery import DeliveryCounts, ModelWorkload, Script, Workload
 from roamcheck.checker.graphs.adjacency import Graph
 from roamcheck.checker.radio_loss import LossModel
@@ -25,13 +27,21 @@ class FailedRun(RoamcheckError):
     """A run cannot go on, and is left out. If a handler has raised, that error is the cause."""
 
 
+@dataclass(frozen=True, kw_only=True)
+class TimedModelWorkload(TimedWorkload):
+    """The workload of a user's model with a clock."""
+
+    pause: float  # the seconds for which periodic timers run before the script, and after it
+
+
 class ModelRun(Script):
     """Executes the script on a user's network. `NetworkHooks.lossy_run` names the subclass."""
 
     running: RunningNetwork
     warnings: Sequence[CodedWarning] = ()
 
-    def __init__(self, workload: ModelWorkload, seed: int, loss: LossModel) -> None:
+    def __init__(self, workload: Workload, seed: int, loss: LossModel) -> None:
+        assert isinstance(workload, ModelWorkload | TimedModelWorkload)
         super().__init__(workload, seed, loss)
         self.pause = workload.pause
 

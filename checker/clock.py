@@ -136,7 +136,8 @@ class ClockedScript(Script):
         rng, steps = self.rng, self.timeline.steps
         events = range(rng.choice(self.workload.events))
         times = sorted(rng.uniform(0, self.timeline.seconds) for _ in events)
-        publications = [("publish", rng.choice(PUBLISHERS), f"e{n + 1}") for n in events]
+        publishers = [p for p in PUBLISHERS if p in self.timeline.clients] or PUBLISHERS
+        publications = [("publish", rng.choice(publishers), f"e{n + 1}") for n in events]
         for _, (action, _, _) in steps:
             if action in MOVE_KINDS:
                 self.moves_made[MOVE_KINDS[action]] += 1

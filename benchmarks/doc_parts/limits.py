@@ -4,6 +4,9 @@ from roamcheck.app.pages import condition
 from roamcheck.checker.core.loading import projects
 from roamcheck.checker.graphs.readers import size_limit
 from roamcheck.checker.logs import lines, reader
+from roamcheck.checker.mobility import timelines
+from roamcheck.checker.mobility import rows as log_rows
+from roamcheck.checker.papers.families import hunt
 from roamcheck.checker.support.storage import files
 from roamcheck.checker.sweeps import seeds
 from roamcheck.checker.sweeps.plans import grid
@@ -49,6 +52,11 @@ def input_table() -> str:
             f"{size_limit.MAX_GIVEN_NODES:,} nodes, {size_limit.MAX_CHARACTERS:,} characters"
             f" ({size_limit.MAX_ROW_CHARACTERS:,} a row), {size_limit.MAX_NESTING} levels,"
             " no XML entities"
+        ),
+        "Logs of one `--mobility`": (
+            f"{log_rows.MAX_ROWS:,} rows; in each, {hunt.MAX_BROKERS} brokers,"
+            f" {hunt.MAX_SUBSCRIBERS} subscribers, {timelines.MAX_DAYS} days, and as many"
+            " characters as a graph"
         ),
         "Other JSON": f"about {parsing.MAX_JSON_NESTING:,} levels",
         "Trace": size(files.MAX_TRACE_BYTES),

@@ -79,7 +79,7 @@ def read_file(path: Path) -> str:
     with path.open(encoding="utf-8-sig") as file:
         text = file.read(MAX_CHARACTERS + 1)
     if len(text) > MAX_CHARACTERS:
-        raise ValueError(f"has over {MAX_CHARACTERS:,} characters; keep only the links")
+        raise ValueError(f"has over {MAX_CHARACTERS:,} characters; keep only what is needed")
     if "\0" in text or "\ufffd" in text:  # U+FFFD marks a letter that an earlier program lost
         raise ValueError(NOT_UTF8)
     return unicodedata.normalize("NFC", PASTED_MARKS.sub("", text))

@@ -93,7 +93,7 @@ def split_rows(text: str, separator: str) -> Iterator[Row]:
     for number, line in enumerate(StringIO(text), 1):
         content = SKIPPED.sub("", line).rstrip("\n")
         if content.count('"') % 2:
-            raise ValueError(f"line {number} has an unclosed quote; keep each link in one line")
+            raise ValueError(f"line {number} has an unclosed quote; keep each row in one line")
         if cells := split(content, separator):
             yield Row(number, cells, line[len(content) :].rstrip())
 

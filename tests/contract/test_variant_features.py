@@ -257,6 +257,7 @@ IDLE = [
     (RADIO, PROPERTIES, "the radio simulator judges no property, and says so"),
     (PUBSUB, PROPERTIES, "it judges only what subscribers receive; each is a doubt"),
     (["sweep DeliverySweep"], {"returned"}, "each move waits until nothing is in flight"),
+    ({*ENTRANCES} - {"sweep DeliverySweep"}, {"measures"}, "only `sweep --loss` takes measures"),
 ]
 
 
@@ -299,7 +300,7 @@ def test_each_feature_takes_effect_beside_all_the_others(base):
     features = {*FEATURES} - DEAR | {"acknowledged-links"}
     with effects() as seen:
         Case(base, features).enter("hunt Sample")
-    assert features - seen == SILENT
+    assert features - seen == SILENT | {"measures"}
 
 
 # ---- features and entrances ----------------------------------------------------------------------
@@ -411,7 +412,7 @@ def test_the_fixture_applies_the_features(roamcheck, options):
     with effects() as seen:
         verdicts = roamcheck(**options, **case.options).verdicts
     assert "no_exception" not in verdicts
-    assert features - seen == SILENT
+    assert features - seen == SILENT | {"measures"}
 
 
 @pytest.mark.slow

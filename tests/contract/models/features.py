@@ -154,6 +154,9 @@ def build(base, chosen, is_set=False, fails=False):
         messages = [m for _, _, m in net.in_flight]
         return Ping("handlers") not in messages or took_effect("net_property")
 
+    def measured(s: Subscriber, now):
+        return took_effect("measures")
+
     broker = {"broker": MarkedArrow if is_repair else Marked}
     handlers = {"handlers": {Ping: on_ping}}
     subscriber = {"subscriber": Reader}
@@ -180,6 +183,7 @@ def build(base, chosen, is_set=False, fails=False):
         "when_quiescent": {"when_quiescent": [when_quiescent]},
         "link_property": {"always": [link_property]} | handlers,
         "net_property": {"always": [net_property]} | handlers,
+        "measures": {"measures": [measured]},
         "name": {"name": "christened"},
         "harmless": {"harmless": ["time.monotonic"]},
     }

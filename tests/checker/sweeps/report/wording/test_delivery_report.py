@@ -131,5 +131,6 @@ def test_a_sweep_without_the_column_of_late_events_opens(tmp_path):
     for path in Path(tmp_path, "d", "jobs").glob("*.parquet"):
         pq.write_table(pq.read_table(path).drop_columns(["reordered", "move_counts"]), path)
     old = DeliverySummary(json.loads(roamcheck("report", "d", "--json=-", cwd=tmp_path).stdout))
+    del cell["measures"]["reordered per run"]
     assert old["cells"] == [cell | dict.fromkeys(["reordered", "moves_made", "kinds_made"])]
     assert "late" not in wording.columns(old)

@@ -4,8 +4,8 @@ from roamcheck.app.pages import condition
 from roamcheck.checker.core.loading import projects
 from roamcheck.checker.graphs.readers import size_limit
 from roamcheck.checker.logs import lines, reader
-from roamcheck.checker.mobility import timelines
 from roamcheck.checker.mobility import rows as log_rows
+from roamcheck.checker.mobility import timelines
 from roamcheck.checker.papers.families import hunt
 from roamcheck.checker.support.storage import files
 from roamcheck.checker.sweeps import seeds

@@ -1,5 +1,5 @@
 """Read the association logs of `sweep --mobility`. Each row says that a node joins a broker.
 
-`rows.py` reads the table, and `timelines.py` turns its rows into a tree and moves. Neither guesses: a
-log that can mean two things is refused, with the line and the remedy.
+`rows.py` reads the table, and `timelines.py` turns its rows into a tree and moves. Neither guesses:
+a log that can mean two things is refused, with the line and the remedy.
 """

@@ -25,6 +25,9 @@ from .nodes import JUDGE
 type Due = tuple[str, str, int]  # an action, its node, and for "announce" the time of the departure
 TURN: Due = "turn", "", 0
 LEAD_TIME = microseconds(1)  # how long before a hand-over the subscriber is told, if it is
+# Timers wait while a link has this many messages more than the run has events. A timer that sends
+# faster than its link carries would otherwise build a queue whose cost is quadratic.
+MAX_BACKLOG = 1000
 
 
 class ClockedPubSubRun(PubSubRun, ClockedScript):
@@ -144,7 +147,12 @@ class ClockedPubSubRun(PubSubRun, ClockedScript):
     def schedule_timers(self) -> None:
         """Give each node with a running timer the deadline of its first."""
         before, self.next_timers = self.next_timers, {}
-        for timer in sorted(self.timers()):
+        timers = sorted(self.timers())
+        most = MAX_BACKLOG + len(self.origins)
+        if timers and any(len(self.running.state[link]) > most for link in self.busy_links()):
+            self.is_restless = True
+            timers = []
+        for timer in timers:
             is_stopped = self.is_ending and not self.is_awaited(timer)
             if not is_stopped and timer.tag not in self.deferred_timers:
                 self.next_timers.setdefault(timer.key[1][0], timer)

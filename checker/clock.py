@@ -26,7 +26,7 @@ from .radio_loss import LossModel
 
 # Timers fire freely until a run has taken this many steps, which takes a few seconds. A periodic
 # timer needs them in a long script with few moves.
-FREE_STEPS = 100_000
+FREE_STEPS = 50_000
 MOVE_KINDS = {"attach": "client-move", "migrate": "migrate", "link-down": "link-down"}  # by action
 
 
@@ -145,7 +145,7 @@ class ClockedScript(Script):
 
     def follow_script(self) -> None:
         """Take each step of the script at its time, and then let the network come to rest."""
-        allowance = self.max_wait_steps(0, has_timers=True)
+        allowance = self.max_wait_steps(0, self.has_timers)
         self.step_limit = self.length + allowance + FREE_STEPS * self.has_timers
         for seconds, step in self.timed_script():
             self.run_until(microseconds(seconds))

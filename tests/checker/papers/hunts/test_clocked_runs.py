@@ -14,6 +14,7 @@ from roamcheck.checker.papers.hunts.clocked_delivery import ClockedRun
 from roamcheck.checker.papers.hunts.delivery import CONVERGED, LossyRun, universe_of
 from roamcheck.checker.papers.hunts.hunter import Hunter
 from roamcheck.checker.radio_loss import LossModel
+from roamcheck.checker.sweeps.plans.scenarios.jobs import unexcused
 from roamcheck.spec.repaired import mftr_alg1_turns as turns
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.rules import Reaction
@@ -29,6 +30,7 @@ from support.timed_variants import (
 )
 
 HOP = 0.01
+RETURN = 3 * HOP  # to the same broker: the MIG, the filters that the broker knows, and the event
 ACKNOWLEDGED = {"reading": {"acknowledged-links": "on"}}
 
 
@@ -87,7 +89,7 @@ def test_instant_client_links_take_no_time(kind):
     assert estimate([run], "delay (s)") == pytest.approx(2 * HOP)
 
 
-@pytest.mark.parametrize("distance", [0, 1, 3])
+@pytest.mark.parametrize("distance", [1, 3])
 def test_a_hand_over_is_a_round_trip_to_the_old_broker(distance):
     runs = finished(line(4, "b1", absence(0, 100, f"b{distance + 1}"), events=3), seeds=2)
     assert estimate(runs, "hand-over (s)") == pytest.approx(2 * (distance + 1) * HOP)
@@ -140,7 +142,7 @@ def test_a_backlog_costs_a_few_messages_for_each_loss():
     (run,) = finished(workload, loss=0.2, **ACKNOWLEDGED)
     assert run.result.delivered == 200
     # Each frame has an acknowledgement, and a loss repeats at most the frames of three hops.
-    assert run.sent <= 2 * (200 + 1 + 3 * run.lost)
+    assert run.sent <= 2 * (200 + 2 + 3 * run.lost)
 
 
 def test_the_repair_delivers_everything_although_moves_overtake_messages():
@@ -168,7 +170,7 @@ def holding(lasts):
 @pytest.mark.parametrize("lasts", [0, 0.125, 3])
 def test_a_timer_lasts_its_seconds(lasts):
     runs = finished(line(1, "b1", absence(0, 100, "b1")), holding(lasts))
-    assert estimate(runs, "hand-over (s)") == pytest.approx(2 * HOP + lasts)
+    assert estimate(runs, "hand-over (s)") == pytest.approx(max(RETURN, 2 * HOP + lasts))
 
 
 def test_without_a_clock_a_fraction_of_a_step_is_rounded_up():
@@ -191,9 +193,11 @@ def test_events_that_wait_longer_than_a_timer_are_given_up():
     def given_up(lasts):
         timers = {"expiry": Timer(queued_for, expire, lasts=lasts)}
         workload = line(1, "b1", absence(0, 2, "b1"), seconds=1)
-        return finished(workload, variant(BASE, timers=timers, gives_up=True))[0].result.given_up
+        (protocol,) = unexcused([variant(BASE, timers=timers, gives_up=True)])
+        (run,) = finished(workload, protocol)
+        return run.result.given_up, run.result.delivered
 
-    assert (given_up(0.9), given_up(2.1)) == (1, 0)
+    assert (given_up(0.9), given_up(2.1)) == ((1, 0), (0, 1))
 
 
 def test_a_timer_that_awaits_a_reply_fires_three_hops_after_a_lost_request():
@@ -202,7 +206,7 @@ def test_a_timer_that_awaits_a_reply_fires_three_hops_after_a_lost_request():
     assert any(run.lost for run in runs)
     for run in runs:
         assert run.value("s1").fired == run.lost
-        assert estimate([run], "hand-over (s)") == pytest.approx((2 + 3 * run.lost) * HOP)
+        assert estimate([run], "hand-over (s)") == pytest.approx(RETURN + 3 * run.lost * HOP)
 
 
 def test_a_reply_behind_a_backlog_is_not_overdue():

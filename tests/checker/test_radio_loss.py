@@ -68,6 +68,24 @@ def test_the_bursts_of_independent_losses_change_nothing(tmp_path):
     assert [each["burst"] for each in found] == [None, 1.25, 8]
 
 
+def test_the_keys_share_the_losses_and_an_idle_one_is_reported(tmp_path):
+    keys = "broker->broker=30%", "subscriber=10%", "SUB=50%", "s1=5%"
+    done = measure(tmp_path, *(f"--loss={key}" for key in keys))
+    summary = json.loads(done.stdout.splitlines()[-1])
+    [cell] = summary["cells"]
+    sent, lost = cell["sent_by_key"], cell["lost_by_key"]
+    assert (sum(sent.values()), sum(lost.values())) == (cell["sent"], cell["lost"])
+    for key, rate in ("broker→broker", 0.3), ("subscriber", 0.1):
+        assert lost[key] / sent[key] == pytest.approx(rate, abs=4 * (rate / sent[key]) ** 0.5)
+    # No run subscribes, and the higher rate of all subscribers hides that of s1.
+    assert sorted(re.findall(r"--loss (\S+) had no effect", done.stderr)) == ["SUB", "s1"]
+
+
+def test_instant_client_links_take_no_key(tmp_path):
+    done = measure(tmp_path, "--loss=s1=20%", "--client-links=instant")
+    assert (done.returncode, "no such link" in done.stderr) == (2, True), done.stderr
+
+
 def test_lost_events_come_back_but_lost_control_messages_do_not(tmp_path):
     [events], [control] = (
         cells(tmp_path / key, "--radio=detected", f"--loss={key}=40%") for key in ("PUB", "MIG")
@@ -84,6 +102,8 @@ def test_lost_events_come_back_but_lost_control_messages_do_not(tmp_path):
         (["80%", "burst=2"], "a mean burst is at least 4"),
         (["PUBB=20%"], "key of --loss"),
         (["b9=20%"], "key of --loss"),
+        (["subscriber->s1=20%"], "no such link"),
+        (["b1->b1=20%"], "no such link"),
     ],
 )
 def test_an_impossible_radio_is_refused(tmp_path, loss, reason):

@@ -200,3 +200,5 @@ def beacon(graph=None, period=0.25) -> Network:
 
 printed = pubsub.bundled("mft-pubsub")
 repair = pubsub.bundled("mft-pubsub-r")
+printed_with_cuts = pubsub.bundled("mft-pubsub", kinds="client-move+migrate+link-down")
+repair_with_cuts = pubsub.bundled("mft-pubsub-r", kinds="client-move+migrate+link-down")

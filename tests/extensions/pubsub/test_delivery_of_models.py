@@ -14,7 +14,7 @@ from roamcheck.checker.questions.entries import Entry
 from roamcheck.checker.questions.question import PYTHON
 from roamcheck.checker.sweeps.jobs import Job
 from roamcheck.nodes.errors import UsageError
-from roamcheck.pubsub import delivery
+from roamcheck.pubsub import clocked_delivery, delivery
 from support.commands import roamcheck
 from support.tables import sample
 
@@ -228,3 +228,112 @@ def test_both_executors_give_the_same_counts(model, protocol, seeds, radio):
     assert [[row[name] for name in COUNTS] for row in models] == [
         [row[name] for name in COUNTS] for row in papers
     ]
+
+
+# ---- with a clock --------------------------------------------------------------------------------
+
+# Two brokers are cut off at once, s1 has an instant hand-over, and s2 stays away in the end.
+LOG = """time,node,broker,role
+0,b2,b1,broker
+0,b3,b2,broker
+0,b4,b1,broker
+0,s1,b3
+0,s2,b4
+1,s1,OFF
+1.01,s2,b2
+3,s1,b4
+3.05,s1,b1
+4,b3,b4,broker
+5,b2,OFF,broker
+5.5,b4,OFF,broker
+6,b2,b3,broker
+7,b4,b1,broker
+8,s2,OFF
+9,s1,b2
+"""
+TIMED = *COUNTS, "measures", "samples", "move_counts"
+
+
+@pytest.fixture
+def log(tmp_path):
+    (tmp_path / "log.csv").write_text(LOG)
+    return tmp_path / "log.csv"
+
+
+def logged_plan(model, log, **options):
+    options = {"mobility": [log], "hop": 0.1, "loss": 0, **options}
+    return plan_of(question_from(Entry("sweep", PYTHON), [f"{MODELS}:{model}"], options))
+
+
+@pytest.mark.parametrize(
+    ("model", "protocol", "seeds"),
+    [
+        ("repair", "mft-pubsub-r", 2),
+        pytest.param("repair", "mft-pubsub-r", 50, marks=pytest.mark.slow),
+        pytest.param("printed", "mft-pubsub", 50, marks=pytest.mark.slow),
+    ],
+)
+@pytest.mark.parametrize(
+    ("hop", "radio", "is_logged"),
+    [(0.02, "silent", False), (0.4, "detected", False), (0.1, "detected", True)],
+)
+def test_both_executors_agree_with_a_clock(model, protocol, seeds, hop, radio, is_logged, log):
+    options = {"protocol": protocol, "radio": radio, "loss": 0.2, "hop": hop, "events": 20}
+    if is_logged:
+        planned = logged_plan(f"{model}_with_cuts", log, **options)
+    else:
+        planned = plan(model, brokers=8, subscribers=4, moves=10, kinds=[*KINDS], **options)
+    papers, models = (rows_of(planned, number, seeds) for number in (0, 1))
+    assert total(papers, "lost") > 0
+    assert any(row["measures"]["hand-overs served (%)"][0] for row in papers)
+    assert [[row[name] for name in TIMED] for row in models] == [
+        [row[name] for name in TIMED] for row in papers
+    ]
+
+
+@pytest.mark.parametrize(
+    ("model", "options", "expected", "delay"),
+    [
+        ("flood", {}, {"sent": 4}, 0.1),
+        ("act", {}, {"sent": 4}, 0.1),
+        # The first event waits a second for the second, and then a hop for the link.
+        ("swap", {"events": 2}, {"reordered": 1}, (1.2 + 0.1) / 2),
+        ("defer", {"events": 2, "params": {"order": ["any"]}}, {"reordered": 0}, (1.2 + 0.2) / 2),
+        # The timer of 25 ms fires seven times before the first acknowledgement, after 200 ms.
+        ("retry", {"events": 1}, {"duplicates": 2 + 7}, 0.1),
+        # Four beacons a second go out for the script's four seconds and the pause.
+        ("beacon", {"pause": 3}, {"sent": 4 + 4 * 7}, 0.1),
+    ],
+)
+def test_a_hop_and_timers_take_their_seconds(model, options, expected, delay):
+    (row,) = measure(model, hop=0.1, **options)
+    assert {name: row[name] for name in expected} == expected
+    assert (row["delivered"], row["restless"]) == (row["wanted"], False)
+    deliveries, seconds = row["measures"]["delay (s)"]
+    assert seconds / deliveries == pytest.approx(delay)
+
+
+def test_a_direct_message_takes_one_hop():
+    rows = measure("direct", seeds=3, hop=0.1, brokers=2)
+    assert {delay for row in rows for delay in row["samples"]["delay (s)"]} == {0.1, 0.2}
+
+
+def test_a_hand_over_is_announced_in_time_for_a_message(log):
+    (row,) = measure("polite", hop=0.1, moves=3)
+    assert row["sent"] == 3
+    # A goodbye has no time to arrive after the stay of 50 ms.
+    log.write_text("0,s1,b1\n2,s1,b2\n2.05,s1,b1\n2.5,s1,b2\n")
+    (row,) = rows_of(logged_plan("polite", log))
+    assert (row["error"], row["sent"]) == (None, 2)
+
+
+def test_a_timer_that_floods_its_link_ends_restless(monkeypatch):
+    monkeypatch.setattr(clocked_delivery, "MAX_BACKLOG", 20)
+    (row,) = measure("beacon", hop=0.1, params={"period": [0.001]}, pause=0)
+    assert (row["restless"], row["delivered"]) == (True, 4)
+    assert row["sent"] < 100
+
+
+def test_a_log_with_a_move_that_the_model_lacks_is_refused(log):
+    with pytest.raises(UsageError, match="link-down, which the model's `kinds` lacks"):
+        logged_plan("reconnect", log)

@@ -11,10 +11,12 @@ import logging
 import re
 import unicodedata
 import warnings
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
+from functools import cache
 from io import BytesIO, StringIO
+from itertools import batched
 from pathlib import Path
 from string import ascii_letters
 from typing import Any
@@ -26,6 +28,7 @@ lazy from matplotlib.text import Text
 from roamcheck.checker.support.extras import install_hint
 from roamcheck.checker.support.storage.generated import remove_generated, write_generated
 from roamcheck.checker.support.text import escape_controls
+from roamcheck.checker.support.text_tables import Part, fitting_parts
 from roamcheck.nodes.errors import EngineSetupError
 
 Cell = str | float | None
@@ -52,6 +55,16 @@ LATEX_SYMBOLS = {
     **{"<": r"\textless{}", ">": r"\textgreater{}", "|": r"\textbar{}", "`": r"\`{}"},
     **{'"': r"\texttt{\char34}", "–": "--", "—": "---", "±": r"$\pm$", "\u2212": "$-$"},
     **{"ß": r"\ss{}", "ø": r"\o{}", "Ø": r"\O{}", "æ": r"\ae{}", "ł": r"\l{}", "Ł": r"\L{}"},
+    **{"→": r"$\rightarrow$", "…": r"\ldots{}", "×": r"$\times$", "µ": r"$\mu$"},
+}
+# An `article` of 10 to 12 points has room for this much in \footnotesize, beside a caption.
+PAGE_WIDTH = 77  # digits
+PAGE_LINES = 36
+GLYPH_WIDTHS = {  # in digits
+    **dict.fromkeys(" .,:()-ijlftrs_", 0.8),
+    **dict.fromkeys("0123456789–", 1.0),
+    **dict.fromkeys("mw%", 1.7),
+    **dict.fromkeys("MW→—…", 2.7),
 }
 # Maps each Unicode combining accent to its LaTeX command.
 LATEX_ACCENTS = dict(
@@ -68,6 +81,7 @@ class Exhibit:
     plot: Callable[[], Figure]
     typeset: Table | None = None  # a narrower table that replaces `table` in LaTeX
     notes: Sequence[str] = ()  # assumptions, which the LaTeX file has as comments
+    keys: int = 2  # how many of the first columns in LaTeX name a row
 
 
 def write_exhibits(
@@ -85,9 +99,10 @@ def write_exhibits(
         for stale in (folder / f"{name}.{kind}" for name in exhibits for kind in formats):
             remove_generated(stale)  # an earlier run's figure would contradict the new table
     for name, exhibit in exhibits.items():
+        typeset = exhibit.typeset or exhibit.table
         texts = {
             "csv": csv_table(exhibit.table),
-            "tex": latex_table(exhibit.typeset or exhibit.table, exhibit.caption, exhibit.notes),
+            "tex": latex_table(typeset, exhibit.caption, exhibit.notes, exhibit.keys),
             "caption.txt": escape_controls(exhibit.caption) + "\n",
         }
         for extension, text in texts.items():
@@ -129,31 +144,58 @@ def csv_cell(cell: Cell) -> Cell:
     return f"'{text}" if text.lstrip().startswith(("=", "+", "-", "@")) else text
 
 
-def latex_table(table: Table, caption: str, notes: Sequence[str] = ()) -> str:
-    """Return a LaTeX `tabular` for a paper. It uses booktabs' rules if that package is loaded."""
-    head, *rows = (" & ".join(map(latex_cell, row)) + r" \\" for row in table)
-    columns = zip(*table, strict=True)
-    sides = ("l" if any(map(is_words, cells)) else "r" for _, *cells in columns)
+def latex_table(table: Table, caption: str, notes: Sequence[str] = (), keys: int = 2) -> str:
+    """Return a LaTeX `tabular` for a paper. It uses booktabs' rules if that package is loaded.
+
+    A table that is too wide or too long for an `article`'s page continues in further ones, which
+    repeat the titles and the first `keys` columns.
+    """
     lines = [
         rf"% \caption{{{latex_text(caption)}}}",
         *(f"% {latex_text(note)}" for note in notes),  # escaped, so no line break ends a comment
         *(rf"\providecommand{{\{place}rule}}{{\hline}}%" for place in ("top", "mid", "bottom")),
-        rf"\begin{{tabular}}{{{''.join(sides)}}}",
-        *(r"\toprule", head, r"\midrule", *rows, r"\bottomrule", r"\end{tabular}"),
+        r"{\footnotesize\setlength{\tabcolsep}{4pt}%",
     ]
-    return "\n".join(lines) + "\n"
+    texts = [[*map(cell_text, row)] for row in table]
+    parts = fitting_parts(texts, keys, PAGE_WIDTH, typeset_width)
+    tables = "\\par\\medskip\n".join(text for part in parts for text in tabulars(part))
+    return "\n".join([*lines, tables + r"\par}", ""])
 
 
-def is_words(cell: Cell) -> bool:
-    return isinstance(cell, str) and any(map(str.isalpha, cell))
+def tabulars(part: Part) -> Iterator[str]:
+    """Yield a `tabular` for each page that the part fills."""
+    rows = (row for row in part.body if not isinstance(row, str))
+    columns = zip(part.head[0], *rows, strict=True)
+    sides = "".join("l" if any(map(str.isalpha, "".join(cells))) else "r" for _, *cells in columns)
+
+    def line(row: Sequence[str] | str) -> str:
+        if isinstance(row, str):
+            return rf"\multicolumn{{{len(sides)}}}{{@{{}}l@{{}}}}{{{latex_text(row)}}} \\"
+        return " & ".join(map(latex_text, row)) + r" \\"
+
+    for page in [*batched(part.body, PAGE_LINES, strict=False)] or [()]:
+        lines = r"\toprule", *map(line, part.head), r"\midrule", *map(line, page), r"\bottomrule"
+        begin = rf"\noindent\begin{{tabular}}{{@{{}}{sides}@{{}}}}"
+        yield "\n".join([begin, *lines, r"\end{tabular}"])
 
 
-def latex_cell(cell: Cell) -> str:
+@cache
+def typeset_width(text: str) -> float:
+    """Return about how many digits wide `text` is in Computer Modern, erring on the wide side."""
+
+    def width(char: str) -> float:
+        if "U+" in latex_text(char):
+            return typeset_width(code_point(char))
+        return GLYPH_WIDTHS.get(char, 1.12 if char.islower() and char.isascii() else 1.6)
+
+    return sum(map(width, text))
+
+
+def cell_text(cell: Cell) -> str:
     if cell is None or isinstance(cell, str):
-        return latex_text(cell or "")
+        return cell or ""
     # A small number must not read as zero.
-    form = "," if isinstance(cell, int) else ".1g" if 0 < abs(cell) < 0.05 else ",.1f"
-    return format(cell, form).replace("-", "$-$", cell < 0)
+    return format(cell, "," if isinstance(cell, int) else ".1g" if 0 < abs(cell) < 0.05 else ",.1f")
 
 
 def latex_text(text: str) -> str:
@@ -167,6 +209,7 @@ def latex_text(text: str) -> str:
             return f"\\{LATEX_ACCENTS[parts[1:]]}{{{parts[0]}}}"
         return f"{{{code_point(char)}}}"
 
+    text = re.sub(r"(?<![\w-])-(?=\d)", "\u2212", text)  # a minus sign, and not a hyphen
     # Put {} between repeated punctuation, since TeX would join -- or '' into one glyph.
     pieces = re.split(r"(?<=([-',]))(?=\1)", unicodedata.normalize("NFC", escape_controls(text)))
     return "{}".join("".join(map(escape, piece)) for piece in pieces[::2])

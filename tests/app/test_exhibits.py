@@ -39,6 +39,7 @@ RESULT = Comparison(
         ("[1]*", "{[}1{]}{*}"),
         ("a---b''", "a-{}-{}-b'{}'"),
         ("ée\u0301ß", r"\'{e}\'{e}\ss{}"),
+        ("a→b=-1", r"a$\rightarrow$b=$-$1"),
         ("名", "{[U+540D]}"),
         ("a\nb", r"a\textbackslash{}nb"),
     ],
@@ -54,7 +55,8 @@ def test_a_name_stays_text_in_a_spreadsheet_and_a_number_stays_a_number(name):
 
 
 def test_small_and_negative_numbers_are_typeset():
-    assert [*map(exhibits.latex_cell, (-1.26, 0.004, 1200))] == ["$-$1.3", "0.004", "1,200"]
+    text = exhibits.latex_table([[*"abcde"], [-1.26, 0.004, 1200, "-2", "2-3"]], "")
+    assert "$-$1.3 & 0.004 & 1,200 & $-$2 & 2-3" in text
 
 
 @pytest.mark.filterwarnings("error")

@@ -36,7 +36,7 @@ def write_files(result: Comparison, folder: Path) -> list[Path]:
     plot = partial(plot_measures, result)
     table = shown_table(result)
     paths = write_exhibits(
-        folder, {"compare": Exhibit(numbers, caption(result), plot, table)}, ["pdf"]
+        folder, {"compare": Exhibit(numbers, caption(result), plot, table, keys=1)}, ["pdf"]
     )
     svg = ""
     with suppress(EngineSetupError):  # `write_exhibits` has said why there is no figure

@@ -16,7 +16,6 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from functools import cache
 from io import BytesIO, StringIO
-from itertools import batched
 from pathlib import Path
 from string import ascii_letters
 from typing import Any
@@ -28,7 +27,7 @@ lazy from matplotlib.text import Text
 from roamcheck.checker.support.extras import install_hint
 from roamcheck.checker.support.storage.generated import remove_generated, write_generated
 from roamcheck.checker.support.text import escape_controls
-from roamcheck.checker.support.text_tables import Part, fitting_parts
+from roamcheck.checker.support.wide_tables import Layout, Part
 from roamcheck.nodes.errors import EngineSetupError
 
 Cell = str | float | None
@@ -55,13 +54,14 @@ LATEX_SYMBOLS = {
     **{"<": r"\textless{}", ">": r"\textgreater{}", "|": r"\textbar{}", "`": r"\`{}"},
     **{'"': r"\texttt{\char34}", "–": "--", "—": "---", "±": r"$\pm$", "\u2212": "$-$"},
     **{"ß": r"\ss{}", "ø": r"\o{}", "Ø": r"\O{}", "æ": r"\ae{}", "ł": r"\l{}", "Ł": r"\L{}"},
-    **{"→": r"$\rightarrow$", "…": r"\ldots{}", "×": r"$\times$", "µ": r"$\mu$"},
+    **{"Δ": r"$\Delta$", "→": r"$\rightarrow$", "…": r"\ldots{}", "×": r"$\times$", "µ": r"$\mu$"},
 }
 # An `article` of 10 to 12 points has room for this much in \footnotesize, beside a caption.
 PAGE_WIDTH = 77  # digits
-PAGE_LINES = 36
+PAGE_LINES = 34
 GLYPH_WIDTHS = {  # in digits
-    **dict.fromkeys(" .,:()-ijlftrs_", 0.8),
+    **dict.fromkeys("()-ftrs_", 0.85),
+    **dict.fromkeys(" .,:ijl", 0.7),
     **dict.fromkeys("0123456789–", 1.0),
     **dict.fromkeys("mw%", 1.7),
     **dict.fromkeys("MW→—…", 2.7),
@@ -144,7 +144,7 @@ def csv_cell(cell: Cell) -> Cell:
     return f"'{text}" if text.lstrip().startswith(("=", "+", "-", "@")) else text
 
 
-def latex_table(table: Table, caption: str, notes: Sequence[str] = (), keys: int = 2) -> str:
+def latex_table(table: Table, caption: str, notes: Sequence[str] = (), keys: int = 1) -> str:
     """Return a LaTeX `tabular` for a paper. It uses booktabs' rules if that package is loaded.
 
     A table that is too wide or too long for an `article`'s page continues in further ones, which
@@ -157,7 +157,7 @@ def latex_table(table: Table, caption: str, notes: Sequence[str] = (), keys: int
         r"{\footnotesize\setlength{\tabcolsep}{4pt}%",
     ]
     texts = [[*map(cell_text, row)] for row in table]
-    parts = fitting_parts(texts, keys, PAGE_WIDTH, typeset_width)
+    parts = Layout(PAGE_WIDTH, typeset_width).fitting_parts(texts, keys)
     tables = "\\par\\medskip\n".join(text for part in parts for text in tabulars(part))
     return "\n".join([*lines, tables + r"\par}", ""])
 
@@ -166,14 +166,14 @@ def tabulars(part: Part) -> Iterator[str]:
     """Yield a `tabular` for each page that the part fills."""
     rows = (row for row in part.body if not isinstance(row, str))
     columns = zip(part.head[0], *rows, strict=True)
-    sides = "".join("l" if any(map(str.isalpha, "".join(cells))) else "r" for _, *cells in columns)
+    sides = "".join("l" if re.search("[A-Za-z]", "".join(cells)) else "r" for _, *cells in columns)
 
     def line(row: Sequence[str] | str) -> str:
         if isinstance(row, str):
-            return rf"\multicolumn{{{len(sides)}}}{{@{{}}l@{{}}}}{{{latex_text(row)}}} \\"
+            return rf"\multicolumn{{{len(sides)}}}{{@{{}}l@{{}}}}{{\itshape {latex_text(row)}}} \\"
         return " & ".join(map(latex_text, row)) + r" \\"
 
-    for page in [*batched(part.body, PAGE_LINES, strict=False)] or [()]:
+    for page in part.pages(PAGE_LINES):
         lines = r"\toprule", *map(line, part.head), r"\midrule", *map(line, page), r"\bottomrule"
         begin = rf"\noindent\begin{{tabular}}{{@{{}}{sides}@{{}}}}"
         yield "\n".join([begin, *lines, r"\end{tabular}"])

@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from itertools import zip_longest
-from textwrap import wrap
-from typing import NamedTuple
 
-lazy from rich.cells import cell_len, set_cell_size
+lazy from rich.cells import cell_len
 lazy from rich.console import Console
 lazy from rich.table import Table
 lazy from rich.text import Text
@@ -76,65 +73,3 @@ def as_fields(columns: Sequence[str], row: Sequence[str], width: int) -> Iterato
             yield from wrap_words(
                 f"{INDENT}{title}: {cell.replace(GLUE, ' ')}", width, INDENT + "  "
             )
-
-
-class Part(NamedTuple):
-    """Some columns of a table, as lines of cells. In the `body`, a plain text is a subheading."""
-
-    head: list[Sequence[str]]
-    body: list[Sequence[str] | str]
-
-
-def fitting_parts(
-    table: Sequence[Sequence[str]], keys: int, width: float, length: Callable[[str], float]
-) -> Iterator[Part]:
-    """Yield a table's columns in parts that fit `width`, as `length` measures a text.
-
-    The first row has the titles. The first `keys` columns name a row, so each part repeats them. If
-    they would take half of each part, the widest become subheadings above their rows.
-    """
-    titles, *rows = ([*map(escape_controls, row)] for row in table)
-    columns = range(len(titles))
-    needs = [
-        max(map(length, ["0", *titles[n].split(), *(row[n] for row in rows)])) for n in columns
-    ]
-    widths = [min(need, MAX_KEPT_WHOLE) for need in needs]
-
-    def span(chosen: Sequence[int]) -> float:
-        return sum(widths[n] + GAP for n in chosen) - GAP
-
-    def wrapped(text: str, room: float) -> list[str]:
-        tries = (wrap(text, n, break_on_hyphens=False) for n in range(2 * int(room), 0, -1))
-        return next((each for each in tries if all(length(line) <= room for line in each)), [text])
-
-    def lines(row: Sequence[str], chosen: Sequence[int]) -> list[Sequence[str]]:
-        return [*zip_longest(*(wrapped(row[n], widths[n]) or [""] for n in chosen), fillvalue="")]
-
-    repeated = [*columns[:keys]]
-    while span(columns) > width and span(repeated) > width / 2:
-        repeated.remove(max(repeated, key=needs.__getitem__))
-    sections: dict[str, list[list[str]]] = {}
-    for row in rows:
-        named = (n for n in columns[:keys] if n not in repeated and row[n])
-        heading = ", ".join(f"{titles[n]}={row[n]}" if n else row[n] for n in named)
-        sections.setdefault(heading, []).append(row)
-    parts: list[list[int]] = []
-    for n in columns[keys:]:
-        if not parts or span([*parts[-1], n]) > width:
-            parts.append([*repeated])
-        parts[-1].append(n)
-    for chosen in parts or [repeated]:
-        body: list[Sequence[str] | str] = []
-        for heading, section in sections.items():
-            body += wrapped(heading, width)
-            body += (line for row in section for line in lines(row, chosen))
-        yield Part(lines(titles, chosen), body)
-
-
-def format_parts(table: Sequence[Sequence[str]], keys: int, width: int) -> Iterator[str]:
-    """Yield the lines of a table's `fitting_parts`, with an empty line after each part."""
-    for head, body in fitting_parts(table, keys, width, cell_len):
-        rows = [*head, *(row for row in body if not isinstance(row, str))]
-        widths = [max(map(cell_len, column)) + GAP for column in zip(*rows, strict=True)]
-        for row in (*head, *body, ""):
-            yield row if isinstance(row, str) else "".join(map(set_cell_size, row, widths)).rstrip()

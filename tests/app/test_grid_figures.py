@@ -11,6 +11,7 @@ from roamcheck.app.pages import curves, exhibits, grid_figures
 from roamcheck.app.pages.sweeps.delivery import render_delivery
 from roamcheck.checker.sweeps.report.summaries.kinds import DeliverySummary, HuntSummary
 from roamcheck.checker.sweeps.report.wording import delivery as wording
+from roamcheck.checker.sweeps.report.wording.delivery_table import delivery_table
 from support.commands import roamcheck
 
 pytest.importorskip("matplotlib")
@@ -51,33 +52,18 @@ def test_the_terminal_has_both_costs_and_names_the_cell_of_its_closing_block(gri
         assert "{median:.0f} ({low}–{high})".format(**summary.cells[-1][key]) in printed
 
 
-def test_the_widest_tables_fit_80_columns(grid):
-    big = {"median": 12_345, "low": 11_111, "high": 13_333}
-    share = {"ratio": 0.555, "low": 0.444, "high": 0.666}
-    wide = {"event_messages": big, "control_messages": big, "overall": share, "of_owed": share}
-    wide |= {"owed": 1, "gain": {"difference": -0.333, "margin": 0.111}}
-    summary = DeliverySummary(grid[0], cells=[cell | wide for cell in grid[0].cells])
-    for _, head, rows in wording.tables(summary):
-        assert sum(2 + max(map(len, column)) for column in zip(head, *rows, strict=True)) <= 82
+def test_a_grid_has_one_table(grid):
+    summary, printed = grid
+    _, *rows = delivery_table(summary).texts()
+    assert len(rows) == 3 * 2 * 2 * 2
+    assert printed.count("delivered (%)") == 1
 
 
-def test_long_lists_of_kinds_go_into_the_titles(tmp_path):
-    kinds = "--kinds=client-move,migrate,link-down,merge --kinds=migrate"
-    _, printed = swept(tmp_path, f"--brokers=2 --moves=1 --events=1 --loss=0 --seeds=1 {kinds}")
-    assert "mft-pubsub kinds=migrate, silent loss" in printed
-
-
-def test_the_longest_caption_has_60_words_at_most(grid, monkeypatch):
+def test_the_caption_names_what_was_varied_and_what_is_missing(grid, monkeypatch):
     monkeypatch.setattr(grid_figures, "MAX_PANELS", 1)
-    entries = [entry | {"workload": None} for entry in grid[0].asked["configurations"]]
-    kinds = ["client-move", "migrate", "link-down", "merge"]
-    sizes = ["8 brokers", "4 subscribers", "10 moves", "20 events"]
-    asked = {"configurations": entries, "rates": [0.05], "kinds": kinds, "sizes": sizes}
-    cells = [cell | {"kinds_made": kinds} for cell in grid[0].cells]
-    summary = DeliverySummary(grid[0], asked=grid[0].asked | asked, cells=cells, missing_seeds=1)
-    caption = grid_figures.delivery_exhibit(summary).caption
-    assert all(word in caption for word in ("amended", "claims", "missing", "omitted", "20 events"))
-    assert len(caption.split()) <= 60
+    caption = grid_figures.delivery_exhibit(DeliverySummary(grid[0], missing_seeds=1)).caption
+    varied = "brokers 1 or 2-3", "subscribers 1 or 2", "0% or 5% silent loss"
+    assert all(word in caption for word in ("amended", "claims", "missing", "omitted", *varied))
 
 
 def bars(axes):
@@ -89,17 +75,13 @@ def bars(axes):
 
 def test_each_point_has_an_interval_clear_of_the_frame_and_of_the_others(grid):
     assert any(cell["overall"]["ratio"] == 1 for cell in grid[0].cells)
-    cells = [cell for cell in grid[0].cells if cell["workload"] == grid[0].cells[0]["workload"]]
-    points = [
-        point
-        for cell in cells
-        for point in grid_figures.delivery_points(cell["label"], cell, [], has_queues=False)
-    ]
-    for axes in curves.plot_points(points).axes:
+    cells = [cell for cell in grid[0].cells if cell["workload"] == grid[0].cells[-1]["workload"]]
+    table = delivery_table(DeliverySummary(grid[0], cells=cells))
+    for axes in curves.plot_points(grid_figures.delivery_points(table)).axes:
         left, right = axes.get_xlim()
         margin = (right - left) / 100
         places = {x for x, *_ in bars(axes)}
-        assert len(places) == len(cells)
+        assert len(places) == len(table.distinct_lines())
         assert all(left + margin < x < right - margin for x in places)
 
 
@@ -117,12 +99,9 @@ def test_the_page_has_the_terminals_answer_before_its_limits(grid):
     summary, printed = grid
     page = render_delivery("d", summary)
     assert f"<h1>Measured: {wording.delivery_ending(summary).headline}</h1>" in page
-    share = wording.share_text(summary.cells[-1]["overall"])
+    share = delivery_table(summary).lines[-1].entries["delivered (%)"].text
     assert share in printed.partition("MEASURED")[2]
     assert page.index(share) < page.index("<table") < page.index("<h2>Limits")
-    titles = [title for title, *_ in wording.tables(summary)]
-    assert all(titles)
-    assert len({*titles}) == len(titles)
 
 
 def test_a_legend_never_calls_a_design_protocol(tmp_path):
@@ -164,8 +143,8 @@ def test_a_note_stays_in_its_latex_comment():
 def test_an_older_sweep_shows_all_its_messages():
     summary = DeliverySummary(json.loads(roamcheck("report", OLD_SWEEP, "--json=-").stdout))
     labels = [axes.get_ylabel() for axes in grid_figures.delivery_exhibit(summary).plot().axes]
-    assert labels == ["events delivered (%)", "messages per run"]
-    assert "messages" in wording.columns(summary)
+    assert labels == ["events delivered (%)"]
+    assert "messages" in delivery_table(summary).columns
 
 
 def test_failures_count_the_runs_that_made_each_move(tmp_path):

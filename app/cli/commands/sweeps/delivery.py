@@ -13,8 +13,11 @@ from roamcheck.checker.counterexamples.wording.closing import outcome_lines
 from roamcheck.checker.questions.sweeps import NO_VERDICT
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.storage.outputs import PAGE, keeping_verdict, write_output
+from roamcheck.checker.support.text import text_width
+from roamcheck.checker.support.wide_tables import format_parts
 from roamcheck.checker.sweeps.report.summaries.kinds import DeliverySummary
 from roamcheck.checker.sweeps.report.wording import delivery as wording
+from roamcheck.checker.sweeps.report.wording.delivery_table import delivery_table
 from roamcheck.checker.sweeps.schema import shown_warnings
 from roamcheck.checker.verdicts.ending import Ending
 lazy from roamcheck.app.pages.sweeps.delivery import render_delivery
@@ -24,12 +27,11 @@ def print_delivery(summary: DeliverySummary, lines: report.JsonLines) -> Ending:
     lines.add(summary)
     lines.close()
     if summary.cells and not lines.quiet:
-        report.prose("This sweep measures delivery in random runs.")
-        for title, columns, rows in wording.tables(summary):
-            report.prose(title)
-            report.table(columns, rows)
-            report.say("")
-        for line in outcome_lines([*wording.legend(summary), *wording.settings(summary)]):
+        table = delivery_table(summary)
+        report.prose(wording.table_title(summary))
+        for line in format_parts(table.texts(), 1 + len(table.keys), text_width()):
+            report.say(line)
+        for line in outcome_lines([*wording.legend(summary, table), *wording.settings(summary)]):
             report.say(line)
     for text in shown_warnings(summary):
         report.warn(f"warning: {text}")

@@ -12,6 +12,7 @@ from roamcheck.app.pages import exhibits, grid_figures
 from roamcheck.app.pages.sweeps.delivery import render_delivery
 from roamcheck.checker.sweeps.report.summaries.kinds import DeliverySummary
 from roamcheck.checker.sweeps.report.wording import delivery as wording
+from roamcheck.checker.sweeps.report.wording.delivery_table import MESSAGES, delivery_table
 from support.commands import roamcheck
 
 NAME = "=a+$x$_&b"
@@ -59,9 +60,9 @@ def test_a_model_has_late_events_but_no_owed_ones(summary):
     assert (protocol["is_model"], protocol["converged"]) == (False, 2)
     unknown = "owed", "owed_delivered", "of_owed", "converged", "stored"
     assert [model[key] for key in unknown] == [None] * 5
-    row = wording.table_row(model)
-    shown = [row[name] for name in ("of owed", "duplicated", "late", "converged")]
-    assert shown == ["", "1.00", "1.00", ""]
+    entries = delivery_table(summary).lines[1].entries
+    assert not {"of owed (%)", "converged (%)"} & {*entries}
+    assert [entries[f"{name} per run"].text for name in ("duplicates", "reordered")] == ["1.00"] * 2
 
 
 def test_the_ending_and_the_latex_comments_state_the_rules(summary):
@@ -94,8 +95,9 @@ def test_the_name_of_a_model_stays_text(summary):
 
 def test_messages_are_split_only_without_a_model_and_the_caption_has_the_rule(summary, tmp_path):
     alone = measure(tmp_path)
-    for record, keys in (summary, {"messages"}), (alone, {"event_messages", "control_messages"}):
-        assert all({*wording.message_keys(cell).values()} == keys for cell in record.cells)
+    for record, count in (summary, 1), (alone, 2):
+        table = delivery_table(record)
+        assert len({*MESSAGES} & {*table.columns, *table.zeros}) == count
         caption = grid_figures.delivery_exhibit(record).caption
         assert ("carry one event" in caption) == (record is alone)
     assert [cell["sent_events"] for cell in summary.cells] == [None, None]
@@ -133,4 +135,4 @@ def test_a_sweep_without_the_column_of_late_events_opens(tmp_path):
     old = DeliverySummary(json.loads(roamcheck("report", "d", "--json=-", cwd=tmp_path).stdout))
     del cell["measures"]["reordered per run"]
     assert old["cells"] == [cell | dict.fromkeys(["reordered", "moves_made", "kinds_made"])]
-    assert "late" not in wording.columns(old)
+    assert "reordered" not in grid_figures.delivery_exhibit(old).caption

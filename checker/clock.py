@@ -14,9 +14,8 @@ from collections import Counter
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field, replace
 from heapq import heappop, heappush
-from math import ceil, inf
+from math import inf
 from operator import itemgetter
-from statistics import median
 from typing import Any, NamedTuple
 
 from roamcheck.model.compiler.durations import MICROSECONDS
@@ -214,12 +213,7 @@ class ClockedScript(Script):
 
     def add_time_measures(self) -> None:
         """Add the delays and hand-overs of the finished run to its `measures`."""
-        delays = sorted(self.delays.values())
-        self.add_mean_seconds("delay (s)", delays)
-        if delays:
-            self.add_mean_seconds("median delay (s)", [median(delays)])
-            nearest_rank = ceil(95 * len(delays) / 100)
-            self.add_mean_seconds("95th percentile delay (s)", [delays[nearest_rank - 1]])
+        self.add_mean_seconds("delay (s)", self.delays.values())
         self.add_mean_seconds("hand-over (s)", self.latencies)
         self.add_measure("hand-overs served (%)", self.absences, 100 * len(self.latencies))
         self.add_measure("absences with an event per run", 1, self.absences)

@@ -242,6 +242,7 @@ OTHER_ENTRANCES = {
 
 RADIO, PUBSUB = ["simulate C2", "evaluate"], ["bundled()", "bundled_classes()"]
 TIMED = ["probability", "probability()", "simulate", "simulate()", *RADIO, *PUBSUB]
+MEASURING = {"sweep DeliverySweep", "compare Compare", "compare()"}
 # (entrances, the features that they refuse, the reason that they give)
 REFUSED = [
     (["check Check --cost", "prove", "run", "serve", *TIMED], TIMERS, "cannot fire the timers"),
@@ -257,7 +258,7 @@ IDLE = [
     (RADIO, PROPERTIES, "the radio simulator judges no property, and says so"),
     (PUBSUB, PROPERTIES, "it judges only what subscribers receive; each is a doubt"),
     (["sweep DeliverySweep"], {"returned"}, "each move waits until nothing is in flight"),
-    ({*ENTRANCES} - {"sweep DeliverySweep"}, {"measures"}, "only `sweep --loss` takes measures"),
+    ({*ENTRANCES} - MEASURING, {"measures"}, "only a measurement of delivery takes measures"),
 ]
 
 

@@ -7,6 +7,8 @@ tree after a merge. So the tree, from which moves are drawn, is the same for all
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from roamcheck.checker.clock import ClockedScript, microseconds
 from roamcheck.checker.delivery import PUBLISHERS, DeliveryCounts, Workload
 from roamcheck.checker.papers.families.network import RunningBrokers
@@ -14,6 +16,7 @@ from roamcheck.checker.papers.families.runs import RunStep, is_timer
 from roamcheck.checker.radio_loss import LossModel
 from roamcheck.model.papers.radio import why_not_resent
 from roamcheck.spec.messages import Frame
+from roamcheck.spec.pubsub import Due
 
 from .delivery import LossyRun
 from .hunter import Hunter
@@ -89,24 +92,32 @@ class ClockedRun(LossyRun, ClockedScript):
         if action == "deliver":
             if not self.transmit(self.position, u, v):
                 self.hasten_timers(u, v)
-            return
-        if action == "timeout":
+        elif action == "timeout":
             self.go_back(u, v)
-        elif is_timer(key):
-            if key[:2] not in self.durations and self.postpone(key):
-                return
+        elif not is_timer(key):
+            self.take(key)
+        elif key[:2] in self.durations or not self.postpone(key):
             self.fired_at[key] = self.now
-        self.take(key)
+            self.take(key)
 
     def go_back(self, u: str, v: str) -> None:
-        """Drop the frames that u has not begun to send to v, since it is about to resend them all.
+        """Repeat the unacknowledged frames that u has sent to v, ahead of its unsent frames.
 
-        Otherwise each loss would add a copy of the whole backlog to the link's queue.
+        The model's step appends all unacknowledged frames, since it waits for an empty link. Here
+        each loss would then add a copy of the whole backlog to the link.
         """
+        step = "deliver", u, v
         queue = self.slots.get((u, v), ())
-        has_begun = self.queue.times.get(("deliver", u, v), self.now) < self.now + self.hop
+        has_begun = self.queue.times.get(step, self.now) < self.now + self.hop
         begun, waiting = (queue[:1], queue[1:]) if has_begun else ((), queue)
-        self.slots[u, v] = (*begun, *(each for each in waiting if not isinstance(each, Frame)))
+        line = self.slots[u].line(v)
+        acks = [each for each in waiting if type(each) is not Frame]
+        unsent = [each for each in waiting if type(each) is Frame and each.number >= line.first]
+        sent = line.unacknowledged[: len(line.unacknowledged) - len(unsent)]
+        self.slots[u, v] = (*begun, *acks, *replace(line, unacknowledged=sent).frames(), *unsent)
+        self.execution.call(u, "noted", Due(v, False))
+        self.set_enabled(step, self.slots[u, v])
+        self.length += 1
 
     def postpone(self, timer: RunStep) -> bool:
         """Put off a timer that awaits a reply if its link is busy, and return whether it was."""

@@ -108,7 +108,8 @@ class ClockedScript(Script):
         self.queue = EventQueue()
         self.position = -1  # of the latest step of the script
         self.step_limit = 0.0  # the `length` from which messages wait for the script's next step
-        self.firings = Counter[Any]()  # by timer, since FREE_STEPS ran out or the script ended
+        self.free_steps = FREE_STEPS
+        self.firings = Counter[Any]()  # by timer, since the free steps or the script ended
         self.ranks: dict[str, int] = {}  # by event, how many were published before it
         self.left_after: dict[str, int] = {}  # by subscriber, the events before its latest absence
         # By subscriber in a hand-over, when it attached, and the ranks of its missed events.
@@ -170,7 +171,7 @@ class ClockedScript(Script):
         postponed = []
         while (entry := self.queue.pop(end)) is not None:
             time, is_timer, key = entry
-            if is_timer and (self.length > FREE_STEPS or end == inf):
+            if is_timer and (self.length > self.free_steps or end == inf):
                 is_allowed = self.firings[key] < self.max_timeouts(self.position)
                 self.firings[key] += is_allowed
             else:

@@ -181,6 +181,7 @@ ENTRANCES = {
     "sweep HuntSweep": f"sweep {SIZE} MINE {RUNS} {STORE}",
     "sweep ScopeSweep": f"sweep {SIZE} MINE --concurrent-moves 1 {FEW} {STORE}",
     "sweep DeliverySweep": f"sweep {SIZE} MINE --loss 0.1 --seeds 1 {STORE}",
+    "sweep DeliverySweep --hop": f"sweep {SIZE} MINE --loss 0.1 --hop 0.4 --seeds 2 {STORE}",
     "compare Compare": f"compare mine.py OPTIONS --scenarios handover.toml {PAIRS} --out out",
     "explore": explore,
     "probability": f"probability handover.toml MINE {FEW}",
@@ -240,9 +241,10 @@ OTHER_ENTRANCES = {
     *("test Check", "test Scopes", "test Sample", "test Hunt"),
 }
 
+DELIVERY = {"sweep DeliverySweep", "sweep DeliverySweep --hop"}
 RADIO, PUBSUB = ["simulate C2", "evaluate"], ["bundled()", "bundled_classes()"]
 TIMED = ["probability", "probability()", "simulate", "simulate()", *RADIO, *PUBSUB]
-MEASURING = {"sweep DeliverySweep", "compare Compare", "compare()"}
+MEASURING = {*DELIVERY, "compare Compare", "compare()"}
 # (entrances, the features that they refuse, the reason that they give)
 REFUSED = [
     (["check Check --cost", "prove", "run", "serve", *TIMED], TIMERS, "cannot fire the timers"),
@@ -339,7 +341,7 @@ def test_an_entrance_applies_the_features_that_it_accepts(entrance, group):
         assert "christened" in text
 
 
-@pytest.mark.parametrize("entrance", ["check Scopes", "hunt Hunt", "sweep DeliverySweep"])
+@pytest.mark.parametrize("entrance", ["check Scopes", "hunt Hunt", *sorted(DELIVERY)])
 def test_properties_see_the_messages_on_acknowledged_links_of_the_pseudocode(entrance):
     assert_effects(PSEUDOCODE, entrance, {"acknowledged-links", "link_property", "net_property"})
 

@@ -26,6 +26,9 @@ TIMEOUT_HOPS = 3  # a round trip, and one hop to spare
 # Steady traffic would starve the timer, so it is put off at most this often.
 MAX_POSTPONEMENTS = 8
 POSTPONEMENTS_AFTER_LOSS = 1
+# Once a timer has left this many messages on a link, timers no longer fire freely. One that sends
+# faster than its link carries would build a queue whose cost is quadratic.
+LONG_BACKLOG = 200
 
 
 class ClockedRun(LossyRun, ClockedScript):
@@ -99,6 +102,8 @@ class ClockedRun(LossyRun, ClockedScript):
         elif key[:2] in self.durations or not self.postpone(key):
             self.fired_at[key] = self.now
             self.take(key)
+            if any(len(self.slots.get(end, ())) > LONG_BACKLOG for end in self.execution.ends):
+                self.free_steps = 0
 
     def go_back(self, u: str, v: str) -> None:
         """Repeat the unacknowledged frames that u has sent to v, ahead of its unsent frames.

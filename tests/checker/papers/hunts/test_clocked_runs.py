@@ -18,9 +18,11 @@ from roamcheck.checker.sweeps.plans.scenarios.jobs import unexcused
 from roamcheck.spec.repaired import mftr_alg1_turns as turns
 from roamcheck.spec.repaired.state import ArrowBroker
 from roamcheck.spec.rules import Reaction
+from roamcheck.spec.state import Send
 from support import commands
 from support.timed_variants import (
     BASE,
+    Ping,
     chatting,
     counting,
     do_nothing,
@@ -245,6 +247,17 @@ def test_an_endless_timer_ends_its_run_and_delays_no_message(lasts, monkeypatch)
     assert (run.result.restless, run.result.converged, run.result.delivered) == (True, False, 5)
     assert estimate([run], "delay (s)") == pytest.approx(2 * HOP)
     assert run.length < 500
+
+
+def test_a_timer_that_sends_faster_than_its_link_carries_ends_its_run():
+    def beacon(i, z, rules):
+        return Reaction(i, (Send(z, Ping()),))
+
+    timers = {"beacon": Timer(lambda i: [z for z in i.neighbours if z == "b2"], beacon, lasts=1e-4)}
+    protocol = variant(BASE, handlers={Ping: lambda i, z, m, rules: Reaction(i)}, timers=timers)
+    (run,) = finished(line(2, "b2", seconds=1e6), protocol, loss=0.1, **ACKNOWLEDGED)
+    assert (run.result.restless, run.result.delivered) == (True, 1)
+    assert run.length < 2_000
 
 
 def test_endless_traffic_ends_its_run(monkeypatch):

@@ -56,8 +56,8 @@ LATEX_SYMBOLS = {
     **{"ß": r"\ss{}", "ø": r"\o{}", "Ø": r"\O{}", "æ": r"\ae{}", "ł": r"\l{}", "Ł": r"\L{}"},
     **{"Δ": r"$\Delta$", "→": r"$\rightarrow$", "…": r"\ldots{}", "×": r"$\times$", "µ": r"$\mu$"},
 }
-# An `article` of 10 to 12 points has room for this much in \footnotesize, beside a caption.
-PAGE_WIDTH = 77  # digits
+# An `article` of 10 to 12 points has room for this much, beside a caption.
+PAGE_WIDTHS = {"footnotesize": 77, "scriptsize": 84}  # in digits, by the size of the font
 PAGE_LINES = 34
 GLYPH_WIDTHS = {  # in digits
     **dict.fromkeys("()-ftrs_", 0.85),
@@ -154,10 +154,13 @@ def latex_table(table: Table, caption: str, notes: Sequence[str] = (), keys: int
         rf"% \caption{{{latex_text(caption)}}}",
         *(f"% {latex_text(note)}" for note in notes),  # escaped, so no line break ends a comment
         *(rf"\providecommand{{\{place}rule}}{{\hline}}%" for place in ("top", "mid", "bottom")),
-        r"{\footnotesize\setlength{\tabcolsep}{4pt}%",
     ]
     texts = [[*map(cell_text, row)] for row in table]
-    parts = Layout(PAGE_WIDTH, typeset_width).fitting_parts(texts, keys)
+    for size in PAGE_WIDTHS:
+        parts = Layout(PAGE_WIDTHS[size], typeset_width).fitting_parts(texts, keys)
+        if sum(len(part.head) + len(part.body) + 1 for part in parts) <= PAGE_LINES:
+            break
+    lines.append(rf"{{\{size}\setlength{{\tabcolsep}}{{4pt}}%")
     tables = "\\par\\medskip\n".join(text for part in parts for text in tabulars(part))
     return "\n".join([*lines, tables + r"\par}", ""])
 

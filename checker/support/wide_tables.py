@@ -104,7 +104,8 @@ class Layout(NamedTuple):
         for columns in groups or [repeated]:
             body: list[Texts | str] = []
             for heading, section in sections.items():
-                body += self.wrapped(heading, self.width) if heading else []
+                if heading and not (parts and len(sections) == 1):  # say a common one only once
+                    body += self.wrapped(heading, self.width)
                 body += (line for row in section for line in lines(row, columns))
             parts.append(Part(lines(titles, columns), body))
         return parts

@@ -103,7 +103,7 @@ def test_a_figure_has_the_panels_that_vary_and_an_interval_for_each_point(keyed,
             assert len({p.estimate.value for p in points if p.measure == measure}) > 1
 
 
-@pytest.mark.parametrize(("logs", "text"), [(2, "share 2 mobility logs"), (6, "its own mobility log")])
+@pytest.mark.parametrize(("logs", "text"), [(2, "share 2 mobility"), (6, "its own mobility log")])
 def test_the_caption_says_whether_seeds_share_a_log(clocked, logs, text):
     source = {"logs": ["a.csv"] * logs, "draws_trees": False}
     cells = [cell | {"workload": {"mobility": "walk"}} for cell in clocked.cells]

@@ -99,9 +99,12 @@ class QuantityTally:
                 self.samples_of(heading)[group].update(values)
 
     def quantity(self, heading: str, base: QuantityTally | None, step: float = 0) -> Quantity:
-        """Return a mean or a share. If it counts something, `step` is the least that a run adds."""
+        """Return a mean or a share. A run that no seed drew may differ by at least `step`."""
         groups = self.sums[heading]
         is_share = heading.endswith(" (%)")
+        if heading.endswith(" (s)") and heading not in self.samples and runs_of(groups) < FEW_RUNS:
+            # Most hand-overs take a few hops, but a rare one waits as long as any event does.
+            step = max((max(v) for s in self.samples.values() for v in s.values()), default=0)
         difference = None
         if base is not None:
             difference = mean_difference(groups, base.sums.get(heading, {}), is_share, step)

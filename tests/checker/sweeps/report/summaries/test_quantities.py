@@ -117,6 +117,14 @@ def test_a_share_has_a_positive_width_within_its_range(hits):
     assert (share["name"], share["unit"], share["runs"]) == ("x", "%", len(hits))
 
 
+def test_a_few_equal_hand_overs_allow_for_one_as_long_as_the_longest_delay():
+    tally = sampled([[0.1, 8.0]] * 12)
+    for seed in range(12):
+        tally.add(seed, {"hand-over (s)": (1, 0.1)}, {})
+        high = tally.quantity("hand-over (s)", None)["high"]
+        assert seed == 0 or (high > 2 if seed < 9 else high == 0.1)
+
+
 def test_pairing_finds_a_difference_that_the_intervals_hide():
     rng = Random(0)
     before = [(1, rng.gauss(100, 30)) for _ in range(20)]

@@ -56,6 +56,7 @@ class Layout(NamedTuple):
         """
         table = [[escape_controls(cell, keep="\n") for cell in row] for row in table]
         widths = self.column_widths(table)
+        keys = min(keys, len(widths) - 1)  # a part needs a column
         by_width = sorted(range(keys), key=widths.__getitem__)
         layouts = (
             self.split(table, widths, keys, sorted(by_width[:count]))
@@ -101,7 +102,7 @@ class Layout(NamedTuple):
             return [*zip_longest(*(self.wrapped(row[n], widths[n]) for n in columns), fillvalue="")]
 
         parts = []
-        for columns in groups or [repeated]:
+        for columns in groups:
             body: list[Texts | str] = []
             for heading, section in sections.items():
                 if heading and not (parts and len(sections) == 1):  # say a common one only once

@@ -84,6 +84,13 @@ def test_the_keys_of_an_older_sweep_are_read_from_its_labels():
     assert keyed == [{"broker→broker": 0, "subscriber": 0.3}, {}]
 
 
+def test_a_sweep_without_a_measured_run_has_empty_tables(keyed):
+    rows, latex, caption = files(DeliverySummary(keyed, cells=[], failed_runs=24))
+    assert not rows
+    assert "protocol" in latex
+    assert "missing" in caption
+
+
 def test_only_a_clock_gives_a_delay(keyed, clocked):
     assert "delay" not in str(files(keyed))
     rows, _, caption = files(clocked)

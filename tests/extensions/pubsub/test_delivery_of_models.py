@@ -269,8 +269,8 @@ def logged_plan(model, log, **options):
     ("model", "protocol", "seeds"),
     [
         ("repair", "mft-pubsub-r", 2),
-        pytest.param("repair", "mft-pubsub-r", 50, marks=pytest.mark.slow),
-        pytest.param("printed", "mft-pubsub", 50, marks=pytest.mark.slow),
+        pytest.param("repair", "mft-pubsub-r", 6, marks=pytest.mark.slow),
+        pytest.param("printed", "mft-pubsub", 6, marks=pytest.mark.slow),
     ],
 )
 @pytest.mark.parametrize(

@@ -121,7 +121,8 @@ def timeline_of(rows: Sequence[Association]) -> Timeline:
         if node is None:
             continue  # a client that only leaves
         last = last_joins.get(node)
-        if last and last.seconds == row.seconds and last.broker != row.broker:
+        starts_away = row.role == "subscriber" and row.seconds == start and not row.broker
+        if last and last.seconds == row.seconds and last.broker != row.broker and not starts_away:
             problem = f"line {last.line} puts {show(row.node)} at {show(last.broker)} at this time"
             raise LineError(row.line, f"{problem}; remove one row, or give finer times")
         if row.broker:

@@ -300,6 +300,15 @@ def test_a_sweep_resumes_only_with_its_own_hop(tmp_path):
         assert (done.returncode, "holds another sweep" in done.stderr) == (2, True)
 
 
+def test_a_subscriber_of_a_log_may_start_away(tmp_path):
+    rows = "time,node,broker", "0,b2,b1,broker", "0,p1,b1", "0,s1,b1", "0,s1,OFF", "100,s1,b2"
+    (tmp_path / "log.csv").write_text("\n".join(rows))
+    options = f"--protocol {BASE} --mobility log.csv --hop {HOP} --loss 0 --seeds 1 --master none"
+    assert commands.roamcheck("sweep", *options.split(), "--out=d", cwd=tmp_path).returncode == 0
+    (row,) = pq.read_table(tmp_path / "d" / "jobs").to_pylist()
+    assert dict(row["measures"])["hand-over (s)"] == pytest.approx([1, 4 * HOP])
+
+
 @pytest.mark.parametrize("hop", ["0", "-1", "nan", "inf", "1e-9", "soon"])
 def test_a_hop_must_be_a_time(hop, tmp_path):
     done = sweep(tmp_path, f"--hop={hop} --out d")

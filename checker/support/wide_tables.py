@@ -6,12 +6,10 @@ them. A cell may have several lines.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from itertools import groupby, zip_longest
 from textwrap import wrap
 from typing import NamedTuple
-
-lazy from rich.cells import cell_len, set_cell_size
 
 from .text import escape_controls
 from .text_tables import GAP
@@ -128,12 +126,3 @@ def height(parts: list[Part]) -> int:
 
 def span(widths: list[float], columns: list[int]) -> float:
     return sum(widths[n] + GAP for n in columns) - GAP
-
-
-def format_parts(table: Sequence[Texts], keys: int, width: int) -> Iterator[str]:
-    """Yield the lines of a table for a terminal, with an empty line after each part."""
-    for head, body in Layout(width, cell_len).fitting_parts(table, keys):
-        rows = [*head, *(row for row in body if not isinstance(row, str))]
-        widths = [max(map(cell_len, column)) + GAP for column in zip(*rows, strict=True)]
-        for row in (*head, *body, ""):
-            yield row if isinstance(row, str) else "".join(map(set_cell_size, row, widths)).rstrip()

@@ -8,9 +8,9 @@ from random import Random
 
 import pytest
 
+from roamcheck.app.cli.commands.sweeps.delivery import format_parts
 from roamcheck.app.pages import exhibits, grid_figures
 from roamcheck.checker.stored.sweeps.manifests import upgraded_manifest
-from roamcheck.checker.support.wide_tables import format_parts
 from roamcheck.checker.sweeps.report.summaries.kinds import DeliverySummary
 from roamcheck.checker.sweeps.report.wording import delivery as wording
 from roamcheck.checker.sweeps.report.wording.delivery_table import delivery_table, interval_text

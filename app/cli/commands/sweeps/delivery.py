@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
 from pathlib import Path
+
+lazy from rich.cells import cell_len, set_cell_size
 
 from roamcheck.app.cli.options.common import reject_options
 from roamcheck.app.cli.options.sweeps import report_command
@@ -14,7 +17,8 @@ from roamcheck.checker.questions.sweeps import NO_VERDICT
 from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.support.storage.outputs import PAGE, keeping_verdict, write_output
 from roamcheck.checker.support.text import text_width
-from roamcheck.checker.support.wide_tables import format_parts
+from roamcheck.checker.support.text_tables import GAP
+from roamcheck.checker.support.wide_tables import Layout, Texts
 from roamcheck.checker.sweeps.report.summaries.kinds import DeliverySummary
 from roamcheck.checker.sweeps.report.wording import delivery as wording
 from roamcheck.checker.sweeps.report.wording.delivery_table import delivery_table
@@ -38,6 +42,15 @@ def print_delivery(summary: DeliverySummary, lines: report.JsonLines) -> Ending:
     for text in wording.error_lines(summary):
         report.warn(f"error: {text}")
     return wording.delivery_ending(summary)
+
+
+def format_parts(table: Sequence[Texts], keys: int, width: int) -> Iterator[str]:
+    """Yield the lines of a table for a terminal, with an empty line after each part."""
+    for head, body in Layout(width, cell_len).fitting_parts(table, keys):
+        rows = [*head, *(row for row in body if not isinstance(row, str))]
+        widths = [max(map(cell_len, column)) + GAP for column in zip(*rows, strict=True)]
+        for row in (*head, *body, ""):
+            yield row if isinstance(row, str) else "".join(map(set_cell_size, row, widths)).rstrip()
 
 
 def report_delivery(

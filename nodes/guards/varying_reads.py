@@ -20,6 +20,7 @@ from typing import Any, override
 from roamcheck.nodes.analysis.import_values import OBSERVED, PICKED, SET_ORDER, TIE
 from roamcheck.nodes.analysis.origins import Origin, location, origin_of, top_level
 from roamcheck.nodes.analysis.usage import Read, Usage
+from roamcheck.nodes.errors import require_ctypes
 from roamcheck.nodes.support import observer
 from roamcheck.nodes.support.tracers import tracer_restored
 from roamcheck.nodes.values.set_slots import heard, listen, plain_iterator
@@ -62,8 +63,7 @@ class Reads(observer.Watcher):
     @tracer_restored()
     def run[T](self, function: Callable[[], T]) -> T:
         """Return `function()`, and watch it."""
-        # The first `listen` may import ctypes, and the watcher calls it again at each import.
-        heard(None, bool)
+        prepare_to_watch()
         # These calls are too common to report to the watchers of handlers, so they are taken back.
         added = {*MACHINE, *SORTERS, "hash"} - observer.C_NAMES
         observer.C_NAMES.update(added)
@@ -213,9 +213,17 @@ class Reads(observer.Watcher):
         self.rankings.append((causes_at(frame), sorter, keys))
 
 
+def prepare_to_watch() -> None:
+    """Install what `Reads` needs. Raises EngineSetupError or Unwatchable."""
+    require_ctypes()
+    observer.require_tools()
+    install_audit_hook()  # before our own use of ctypes can be taken for the host's
+    # The first `listen` may import ctypes, and the watcher listens again at each import.
+    heard(None, bool)
+
+
 def watched_import[T](load: Callable[[], T]) -> T:
     """Return `load()`, and enter in `OBSERVED` what the user's top-level code reads meanwhile."""
-    install_audit_hook()  # before our own use of ctypes can be taken for the host's
     return Reads(watches_calls=False).run(load)
 
 

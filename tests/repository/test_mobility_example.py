@@ -3,11 +3,14 @@
 import gzip
 import runpy
 import sys
+from operator import itemgetter
 from pathlib import Path
 
+import pyarrow.parquet as pq
 import pytest
 
 from roamcheck.checker.mobility.timelines import read_logs
+from support.commands import roamcheck
 
 SCRIPT = str(Path(__file__).parents[2] / "examples" / "variants" / "mobility.py")
 # In each, a node waits at (10, 10) for 10 s, and then walks at 2 m/s to (90, 10).
@@ -61,3 +64,16 @@ def test_older_logs_are_not_mixed_with_new_ones(convert, capsys):
     with pytest.raises(SystemExit, match="2"):
         convert("--files 1")
     assert "001.csv" in capsys.readouterr().err
+
+
+def test_pre_fetching_cuts_a_hand_over_to_a_neighbour_to_one_round_trip(tmp_path):
+    (tmp_path / "a.csv").write_text("0,y,x,broker\n0,p1,x\n0,a,x\n1,a,OFF\n900,a,y\n")
+    options = "--set radius=0,1 --mobility a.csv --hop 1 --loss 0 --events 1 --seeds 1"
+    local = "--master none --workers 1 --out out.d"
+    protocol = Path(SCRIPT).with_name("prefetch.py")
+    done = roamcheck("sweep", "--protocol", protocol, *f"{options} {local}".split(), cwd=tmp_path)
+    assert done.returncode == 0, done.stderr
+    rows = sorted(pq.read_table(tmp_path / "out.d" / "jobs").to_pylist(), key=itemgetter("label"))
+    plain, prefetched = (dict(row["measures"])["hand-over (s)"] for row in rows)
+    assert prefetched == [1, 2]
+    assert plain[1] > 2

@@ -98,7 +98,7 @@ def test_a_sweep_names_the_seed_of_the_doubt(tmp_path):
     options = "--brokers=2-3", "--seeds=20", "--kinds=client-move", "--protocol", design("never")
     done = roamcheck("sweep", *options, "--master=none", "--out=out", cwd=tmp_path)
     assert done.returncode == 3
-    seed = re.search(r"--seed\s+(\d+)", done.stdout + done.stderr)[1]
+    seed = re.search(r"--seed\s+(\d+)", done.stderr)[1]
     assert ONLY_EXPIRES in doubts(
         hunt(protocol=design("never"), seed=int(seed), **HUNT | {"examples": 1})
     )

@@ -146,7 +146,7 @@ class ClockedScript(Script):
     def follow_script(self) -> None:
         """Take each step of the script at its time, and then let the network come to rest."""
         allowance = self.max_wait_steps(0, self.has_timers)
-        self.step_limit = self.length + allowance + FREE_STEPS * self.has_timers
+        self.step_limit = self.length + allowance + self.free_steps * self.has_timers
         for seconds, step in self.timed_script():
             self.run_until(microseconds(seconds))
             self.judge_rest()

@@ -28,6 +28,7 @@ LEAD_TIME = microseconds(1)  # how long before a hand-over the subscriber is tol
 # Timers wait while a link has this many messages more than the run has events. A timer that sends
 # faster than its link carries would otherwise build a queue whose cost is quadratic.
 MAX_BACKLOG = 1000
+PERIODIC_STEPS = 200  # per second of a log: timers that are declared periodic run throughout it
 
 
 class ClockedPubSubRun(PubSubRun, ClockedScript):
@@ -45,6 +46,8 @@ class ClockedPubSubRun(PubSubRun, ClockedScript):
         self.next_timers: dict[str, Timer] = {}  # by node
         self.tally_state: object = None
         self.noted = 0  # how many of the tally's `recent` deliveries have their delay
+        if self.periodic and self.timeline is not None:
+            self.free_steps += round(PERIODIC_STEPS * self.timeline.seconds)
         self.schedule(has_stepped=True)
         self.follow_script()
         self.add_time_measures()

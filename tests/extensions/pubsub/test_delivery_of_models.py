@@ -334,6 +334,13 @@ def test_a_timer_that_floods_its_link_ends_restless(monkeypatch):
     assert row["sent"] < 100
 
 
+def test_periodic_timers_run_throughout_a_long_log(log, monkeypatch):
+    monkeypatch.setattr("roamcheck.checker.clock.FREE_STEPS", 100)
+    log.write_text("0,s1,b1\n200,s1,b1\n")
+    (row,) = rows_of(logged_plan("beacon", log, events=4, pause=0))
+    assert (row["restless"], row["sent"]) == (False, 4 + 4 * 200)
+
+
 def test_a_log_with_a_move_that_the_model_lacks_is_refused(log):
     with pytest.raises(UsageError, match="link-down, which the model's `kinds` lacks"):
         logged_plan("reconnect", log)

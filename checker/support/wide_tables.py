@@ -99,7 +99,7 @@ class Layout(NamedTuple):
         def lines(row: Texts, columns: list[int]) -> list[Texts]:
             return [*zip_longest(*(self.wrapped(row[n], widths[n]) for n in columns), fillvalue="")]
 
-        parts = []
+        parts: list[Part] = []
         for columns in groups:
             body: list[Texts | str] = []
             for heading, section in sections.items():

@@ -147,7 +147,8 @@ class StateMeter(Meter):
 def new_meter(own: OwnProperty, layout: ScenarioLayout, is_borrowed: bool) -> Meter:
     """Return a meter for one run. `layout` is of the variant that declares the measure."""
     kind = MessageMeter if own.is_of_messages else StateMeter
-    return kind(own, layout.acts.properties[own.name], is_borrowed)
+    evaluate: Callable[..., list[Any]] = layout.acts.properties[own.name]
+    return kind(own, evaluate, is_borrowed)
 
 
 def measures_for(bundled: Protocol, variant: Variant) -> Iterator[OwnProperty]:

@@ -10,7 +10,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 
-from roamcheck.checker.engines.liveness.fairness import Fairness
+from roamcheck.checker.engines.liveness.fairness import NO_CLASS, Fairness
 from roamcheck.model.interface import (
     Disabled,
     Model,
@@ -145,6 +145,17 @@ class StateSpace[S: Hashable](ABC):
                 number = index
             self.fairness_classes[node, index] = number
         return self.fairness_classes[node, index]
+
+    def strong_classes(self, node: S) -> dict[int, int]:
+        """Return the strong class of each enabled step that has one; see `fairness.py`."""
+        classes = {}
+        for index in filter(self.fairness.is_strong.__getitem__, self.pending(node)):
+            context = step_input(self.model.steps[index], self.state(node))
+            try:
+                classes[index] = self.fairness.strong_class(index, context)
+            except HandlerError:
+                classes[index] = index
+        return {index: number for index, number in classes.items() if number != NO_CLASS}
 
 
 class StateGraph[S: Hashable](StateSpace[S]):

@@ -2,6 +2,9 @@
 
 * Weak fairness: a fairness class that is enabled in every state of a cycle must be taken in the
   cycle.
+* Strong fairness: a *strong class* that is enabled in any state of a cycle must be taken in the
+  cycle. A strongly fair step has such a class besides its fairness class. So the assumption only
+  ever removes cycles, and leaves the other rules as they are.
 * Fair loss: a cycle that loses a message must also deliver it.
 * A *transient* step may happen only finitely often, so it is on no fair cycle. It is treated as the
   loss of a message that is never delivered.
@@ -26,6 +29,7 @@ class Fairness:
 
     * `static`: its class, unless the step is in `dynamic`.
     * `is_fair`: whether it is weakly fair.
+    * `is_strong`: whether it is also strongly fair.
     * `is_loss`: whether it is a fair loss or transient.
     * `is_internal`: whether it is not a step of the environment.
     """
@@ -34,6 +38,7 @@ class Fairness:
         self.model = model
         steps = model.steps
         self.is_loss = [step.is_fair_loss or step.is_transient for step in steps]
+        self.is_strong = [step.strong_class is not None for step in steps]
         semantics = model.semantics
         classes = (semantics.fairness_class(model, i) for i in range(len(steps)))
         self.static = [NO_CLASS if class_id is None else class_id for class_id in classes]
@@ -54,8 +59,17 @@ class Fairness:
         """
         classify = self.model.steps[index].fairness_class
         assert classify is not None
-        # These classes are numbered after the static ones, in the order of first use.
-        return self.class_ids.setdefault(classify(context), len(self.static) + len(self.class_ids))
+        return self.number(classify(context))
+
+    def strong_class(self, index: int, context: StepContext) -> int:
+        """Return the strong class of an enabled step, or NO_CLASS if it has none in this state."""
+        classify = self.model.steps[index].strong_class
+        key = None if classify is None else classify(context)
+        return NO_CLASS if key is None else self.number(("strong", key))
+
+    def number(self, key: Hashable) -> int:
+        """Return a class's number. These come after the static ones, in the order of first use."""
+        return self.class_ids.setdefault(key, len(self.static) + len(self.class_ids))
 
     def edge(self, step: int, target: int, class_id: int) -> Edge:
         """Return the edge for a step in the given fairness class."""

@@ -2,10 +2,10 @@
 
 The lasso's path is its *stem*. The cycle must be fair in two ways. It must take each fairness class
 that is enabled in all its states: *weak fairness*. And it must deliver each message that it loses:
-*fair loss*.
+*fair loss*. It must also pay what its edges owe, which is how strong fairness is expressed.
 
 An exact search finds the shortest weakly fair cycle. It is exponential at worst, so it has a work
-limit. If it exceeds the limit, or its cycle breaks fair loss, a greedily built cycle is used
+limit. If it exceeds the limit, or its cycle breaks another rule, a greedily built cycle is used
 instead. The lasso is then marked as possibly not the shortest.
 """
 
@@ -93,8 +93,10 @@ def shortest_lasso(
 
 
 def undelivered(cycle: Sequence[Edge]) -> set[int]:
-    """Return the fairness classes of the messages that the cycle loses and never delivers."""
-    return {edge.lost for edge in cycle if edge.lost is not None} - {edge.taken for edge in cycle}
+    """Return the classes of the messages that the cycle only loses, and its other unpaid debts."""
+    lost = {edge.lost for edge in cycle if edge.lost is not None} - {edge.taken for edge in cycle}
+    owed = {debt for edge in cycle for debt in edge.owed}
+    return lost | owed.difference(*(edge.paid for edge in cycle))
 
 
 def greedy_cycle(region: FairRegion, start: int) -> tuple[Edge, ...]:

@@ -21,6 +21,9 @@ class Edge(NamedTuple):
     target: int
     taken: int | None = None  # the fairness class of the step, if it is a fair step
     lost: int | None = None  # if the step loses a message: the class that delivers it
+    # A cycle through this edge must pay each debt in `owed`, by an edge that has it in `paid`.
+    owed: frozenset[Any] = frozenset()
+    paid: frozenset[Any] = frozenset()
 
 
 class Goal(NamedTuple):
@@ -30,7 +33,7 @@ class Goal(NamedTuple):
     `pending`. If both sets are empty, it must return to `end`, where the cycle began.
 
     The `pending` classes have been enabled all along, but never taken. The `lost` classes deliver
-    messages that the cycle has lost.
+    messages that the cycle has lost. `lost` also has the cycle's unpaid debts; see `Edge.owed`.
     """
 
     pending: frozenset[int]  # classes to take or to disable
@@ -46,6 +49,7 @@ class Goal(NamedTuple):
         if not self.pending and not self.lost:
             return edge.target == self.end
         is_taken = edge.taken in self.pending or edge.taken in self.lost
+        is_taken = is_taken or not self.lost.isdisjoint(edge.paid)
         # Disabling a class suffices only for `pending` (weak fairness), not for `lost`.
         return is_taken or not self.pending <= region.pending(edge.target)
 

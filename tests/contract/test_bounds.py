@@ -99,6 +99,7 @@ NETWORK_ASSUMPTIONS = {
     "late_accepts": (True, TCP),
     "atomic_handlers": (False, {"crashes": 1}),
     "latency": (1, {}),
+    "strongly_fair": (["deliver"], {"eventually_always": [anything]}),
 }
 PROGRAM_ASSUMPTIONS = {
     "overlaps": 0,

@@ -273,6 +273,7 @@ FEATURES = {
     "on_rest:class": {**RESTS, "kind": Scanner},
     "background": RESTS,
     "time_limit": {"time_limit": 3},
+    "strongly_fair": {"strongly_fair": ["deliver", "timeout"]},
     # Moves.
     "Inject": {"moves": [Inject("b", "q")]},
     "Walk": RELINKS,

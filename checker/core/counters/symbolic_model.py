@@ -84,6 +84,11 @@ class SymbolicModel(Review):
             else step
             for step in model.steps
         ]
+        for index, step in enumerate(steps):
+            if step.strong_class is not None:
+                steps[index] = replace(
+                    step, strong_class=partial(without_counters, step.strong_class)
+                )
         self.model = replace(model, steps=tuple(steps))
 
     def renumbered(self, slot: Slot, value: Any, mapping: Mapping[Point, Point]) -> Any:
@@ -164,3 +169,13 @@ def network_with_numbers(system: BuildableNetwork) -> Network:
     if [*node_classes(fresh)] != [*node_classes(system.network)]:
         return marked_network(fresh)
     return marked_network(replace(system.network, nodes=fresh.nodes))
+
+
+def without_counters(of: Callable[[StepContext], Hashable], inputs: StepContext) -> Hashable:
+    """Return a step's strong class, or None if the class contains a counter.
+
+    A message whose counter keeps growing looks the same each time, once it is renumbered. But no
+    real message then recurs, so strong fairness promises nothing.
+    """
+    key = of(inputs)
+    return None if numbers_in(key) else key

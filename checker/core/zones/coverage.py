@@ -32,4 +32,6 @@ def left_to_ticks(check: NetworkCheck, model: Model) -> set[str]:
     kinds = {*PER_STATE_KINDS, PropertyKind.QUIESCENT, PropertyKind.EVENTUALLY_ALWAYS}
     if check.builder.system.seeks_livelock:
         kinds.add(PropertyKind.TERMINATION)
+    if check.builder.system.network.strongly_fair:  # `cycles.py` knows only weak fairness
+        kinds -= {PropertyKind.EVENTUALLY_ALWAYS, PropertyKind.TERMINATION}
     return {p.name for p in model.properties if p.kind not in kinds or p.deadline is not None}

@@ -79,11 +79,10 @@ def strong_fairness_errors(net: Network) -> Iterator[str]:
     if is_random(net.losses):
         yield "strongly_fair cannot be combined with a rate of loss: use losses=N or ALL"
     if (endless := sorted(optional.intersection(net.strongly_fair))) and depends_on_fairness(net):
-        limit = "a scope without --moves" if net.is_scoped else "concurrent_moves"
         for name, is_used in (
             ("terminates", net.terminates),
             ("converges_within", net.converges_within is not None),
-            (limit, net.concurrent_moves != ALL),
+            ("concurrent_moves", net.concurrent_moves != ALL),
         ):
             if is_used:
                 yield (

@@ -72,6 +72,8 @@ def test_class_version_has_the_published_state_count(name, params, states):
         ("deaf_leader", {}, "progress"),
         ("deaf_leader", {"one_way": False}, None),
         ("deaf_leader", {"fixed": True}, None),
+        ("data_mule", {}, None),
+        ("data_mule", {"thrifty": True}, "arrives"),
     ],
 )
 def test_fault_model_example_has_the_documented_verdict(name, params, violated):

@@ -442,6 +442,8 @@ class NodePresenter(Presenter):
 
     def notes(self, trace: Trace) -> list[str]:
         notes = [WEAK_FAIRNESS] if self.network and trace.cycle_row is not None else []
+        if notes and (names := {s.action for s in trace.model.steps if s.strong_class}):
+            notes = [f"this assumes strong fairness of {', '.join(sorted(names))} only"]
         has_timeout = any(EVENTS.get(step.action) == "timeout" for step in trace.steps)
         if self.network and has_timeout and trace.time is None:
             with self.rerunning():

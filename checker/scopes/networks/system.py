@@ -148,8 +148,8 @@ def load_graph_scopes(
     if total is not None:
         if keeps_bounds:
             raise UsageError(
-                "--moves cannot bound a model that counts its own moves (pubsub, or on_rest); set"
-                " the number in the model, whose limits a scope keeps"
+                "--moves cannot bound a model that counts its own moves (pubsub, or on_rest) or has"
+                " strongly fair ones; set the number in the model, whose limits a scope keeps"
             )
         overlap = concurrent_moves
     parts = {field.name: getattr(sample, field.name) for field in fields(sample)}

@@ -248,6 +248,7 @@ def make_exploration(
         supports=BASIC_KINDS if model.semantics.has_move_budget else NETWORK_KINDS,
         vacuous=cycles.liveness.vacuous,
         has_fair_execution=cycles.liveness.has_fair_execution,
+        reliances=cycles.liveness.reliances,
     )
     for prop in model.properties:
         if prop.kind in RECURRENCE_KINDS:

@@ -11,6 +11,8 @@ from collections.abc import Iterable
 
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
+from .verdict import Reliance
+
 TIMES = "times and uptimes"
 # For each code and subject of such a warning, the values that are left out. If the code is that of
 # a doubt, the runs settle the doubt.
@@ -25,3 +27,18 @@ UNTRIED: dict[tuple[Code, str | None], str] = {
 def untried_values(warnings: Iterable[CodedWarning]) -> dict[CodedWarning, str]:
     """Return the warnings that call for real runs, each with the values that it is about."""
     return {each: kind for each in warnings if (kind := UNTRIED.get((each.code, each.subject)))}
+
+
+def luck_warning(name: str, reliance: Reliance) -> CodedWarning | None:
+    """Return the doubt about a property that holds only thanks to random draws, if there is one.
+
+    Real runs do not settle it: they cannot show that no scheduler defeats the untried values.
+    """
+    cycle = f"{name} fails in a cycle that ends only by a draw"
+    if reliance is Reliance.PARTLY_TRIED_DRAWS:
+        text = f"{cycle} of which not all values are tried; draw with random.choice or choices"
+        return CodedWarning(Code.UNEXPLORED_RANDOM, text, name)
+    if reliance is Reliance.DEAD_ENDS:
+        text = f"{cycle} after which every execution exceeds a bound"
+        return CodedWarning(Code.TIGHT_BOUND, text, name)
+    return None

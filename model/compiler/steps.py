@@ -19,6 +19,7 @@ from typing import Any, NamedTuple
 from roamcheck.model.effects import Branch, BranchLimitExceeded
 from roamcheck.model.interface import (
     Disabled,
+    DrawMark,
     Footprint,
     Slot,
     Step,
@@ -185,6 +186,8 @@ class StepFactory:
         source = None if serves is None else self.layout.slot.get(serves)
         if kind is StepKind.PROTOCOL:
             self.actions.append(Action((action, arguments), source, footprint, branching.outcomes))
+        # A handler that a crash cuts short records no choices.
+        may_draw = limit > 1 and self.layout.objects.has_draws and not is_twin
         # The steps after the first are told apart by the argument "way".
         for choice in range(limit):
             yield Step(
@@ -197,6 +200,7 @@ class StepFactory:
                 serves=source,
                 fairness_class=partial(fairness_class, choice),
                 is_fair_loss=is_fair_loss,
+                draws=DrawMark(choice, branching.choice_tree) if may_draw else None,
                 needs_effect=action == "deliver" and self.keeps_messages(ends),
             )
         if cuts is not None and not is_twin and cuts.has_twin(action, footprint):

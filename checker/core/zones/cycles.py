@@ -5,6 +5,7 @@ it. But a cycle of zones need not be an execution, and only its replay confirms 
 
 Fairness is that of the ticks, except for timers and messages. Of those it assumes only that time
 goes on: no item keeps its variable for ever, and some place on a cycle lets time pass.
+An execution that takes an arc forever also takes the other results of its draws, under that guard.
 """
 
 from __future__ import annotations
@@ -12,15 +13,17 @@ from __future__ import annotations
 from array import array
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator
-from functools import cache
+from functools import cache, partial
 from typing import NamedTuple
 
 from roamcheck.checker.engines.liveness.graph import split
 from roamcheck.checker.engines.liveness.lasso import distances, greedy_cycle
+from roamcheck.checker.engines.liveness.luck import DrawingSteps, Luck, reliance_on
 from roamcheck.checker.engines.liveness.region import Edge, FairRegion
 from roamcheck.checker.engines.memoized.engine import written_slots
 from roamcheck.checker.engines.memoized.memo_tables import make_precondition
 from roamcheck.checker.support.interrupts import check_interrupt
+from roamcheck.checker.verdicts.verdict import Reliance
 from roamcheck.model.compiler.predicates.traps import rest_step
 from roamcheck.model.interface import Property, PropertyKind, step_input
 from roamcheck.native.extension import Place
@@ -62,6 +65,9 @@ class ZoneCycles:
         self.step_classes: dict[Hashable, int] = {}
         self.inputs = [[s for s in written_slots(step) if s is not None] for step in self.steps]
         self.owed = cache(self.obligations)
+        self.drawing = DrawingSteps(search.model)
+        self.trees: dict[Hashable, int] = {}
+        self.reliances: dict[str, Reliance] = {}  # of the properties without a refutation
 
     def arc(self, transition: Transition) -> Arc:
         return self.arcs[transition[0]][transition[1]]
@@ -82,8 +88,11 @@ class ZoneCycles:
             for number in members
             if self.search.violation(prop, self.zones[number].place)
         }
-        for members, inner in self.fair_parts(components, failing):
+        luck = Luck(self.drawing)
+        parts = partial(self.fair_parts, components, failing)
+        for members, inner in parts(luck if self.drawing.action else None):
             return self.lasso(min(members & failing, key=lambda n: self.zones[n].depth), inner)
+        self.reliances[prop.name] = reliance_on(luck, lambda other: any(parts(other)))
         return None
 
     def is_final(self, number: int) -> bool:
@@ -115,7 +124,10 @@ class ZoneCycles:
     # ---- fairness --------------------------------------------------------------------------------
 
     def fair_parts(
-        self, components: Iterable[tuple[frozenset[int], list[Transition]]], wanted: set[int]
+        self,
+        components: Iterable[tuple[frozenset[int], list[Transition]]],
+        wanted: set[int],
+        luck: Luck | None = None,
     ) -> Iterator[tuple[frozenset[int], list[Transition]]]:
         """Yield the greatest parts of the components that have a fair cycle and a wanted zone."""
         candidates = [*components][::-1]
@@ -129,10 +141,37 @@ class ZoneCycles:
             if frozenset.intersection(*map(self.owed, members)) <= taken:
                 pairs = zip(inner, labels, strict=True)
                 kept = [each for each, (_, lost) in pairs if lost is None or lost in taken]
+                if luck and len(kept) == len(inner):
+                    kept = self.without_luck(members, inner, luck)
                 if len(kept) == len(inner):
                     yield members, inner
                 else:
                     candidates += split(kept)
+
+    def without_luck(
+        self, members: frozenset[int], inner: list[Transition], luck: Luck
+    ) -> list[Transition]:
+        """Return the arcs of a component that a scheduler can allow without a risk of leaving."""
+        action = self.drawing.action
+        inside = {(each[0], *self.arc(each)[2:]) for each in inner}
+        exits = defaultdict[Hashable, frozenset[int]](frozenset)
+        for number in members:
+            for _, _, guard, step in self.arcs[number]:
+                if step in action and (number, guard, step) not in inside:
+                    exits[number, guard, action[step]] |= {step}
+
+        def needs_luck(transition: Transition) -> bool:
+            number, (_, _, guard, step) = transition[0], self.arc(transition)
+            if not (leaving := exits.get((number, guard, action.get(step)))):
+                return False
+            row = self.places.source(self.zones[number].place, guard)
+            key = action[step], *[row[slot] for slot in self.inputs[step]]
+            if key not in self.trees:
+                context = step_input(self.steps[step], self.places.state(row))
+                self.trees[key] = self.drawing.tree_number(step, context)
+            return luck.is_needed(step, self.trees[key], leaving)
+
+        return [each for each in inner if not needs_luck(each)]
 
     def obligations(self, number: int) -> frozenset[int]:
         """Return the fairness classes of which a cycle cannot owe one in each of its zones."""

@@ -30,6 +30,7 @@ from roamcheck.checker.verdicts.verdict import (
     ZONES,
     Exploration,
     Progress,
+    Reliance,
     Unknown,
     count_by_action,
     decide_verdicts,
@@ -62,6 +63,7 @@ class ZoneStage(NetworkCheck):
 
     uses_hulls = True
     settled: Mapping[str, PropertyResult] = frozendict()  # by earlier stages
+    reliances: Mapping[str, Reliance] = frozendict()
     hulls: ZoneStage | None = None  # the stage before this one, if it has seen all places
     exploration: Exploration
     gaps: Gaps
@@ -154,6 +156,7 @@ class ZoneStage(NetworkCheck):
         if not properties or search.is_bounded:
             return {prop.name for prop in properties}
         cycles = ZoneCycles(search)
+        self.reliances = cycles.reliances
         doubted = set()
         for prop in properties:
             try:
@@ -172,7 +175,9 @@ class ZoneStage(NetworkCheck):
         """Return the verdicts of a search, with those named in `unknown` left open."""
         model = search.model
         counts = search.counts()
-        verdicts = decide_verdicts(model, {}, counts, complete, None, NO_DEPTH, NETWORK_KINDS)
+        verdicts = decide_verdicts(
+            model, {}, counts, complete, None, NO_DEPTH, NETWORK_KINDS, reliances=self.reliances
+        )
         verdicts |= dict.fromkeys((*unknown, *search.findings), LEFT_OPEN)
         found = Exploration(counts, verdicts, complete, False, 0.0, **coverage(search))
         self.exploration = found = replace(found, reductions=(ZONES,), bounded=search.is_bounded)

@@ -8,6 +8,7 @@
 * Fair loss: a cycle that loses a message must also deliver it.
 * A *transient* step may happen only finitely often, so it is on no fair cycle. It is treated as the
   loss of a message that is never delivered.
+* Fair draws: a cycle must not need endless bad luck; see `luck.py`.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from collections.abc import Hashable
 
 from roamcheck.model.interface import Model, Slot, StepContext
 
+from .luck import DrawingSteps
 lazy from .region import Edge
 
 NO_CLASS = -1
@@ -44,12 +46,14 @@ class Fairness:
         self.static = [NO_CLASS if class_id is None else class_id for class_id in classes]
         self.is_internal = [*map(semantics.is_internal, steps)]
         self.is_fair = [class_id != NO_CLASS for class_id in self.static]
-        # The steps whose class depends on the state, with the slots that decide it.
+        # The steps whose class or draws depend on the state, with the slots that decide them.
         self.dynamic: dict[int, tuple[Slot, ...]] = {}
         for i, step in enumerate(steps):
-            if semantics.has_dynamic_class(step) and (self.is_fair[i] or self.is_loss[i]):
+            is_classified = self.is_fair[i] or self.is_loss[i]
+            if step.draws or (semantics.has_dynamic_class(step) and is_classified):
                 takes, reads = step.footprint.takes, step.footprint.reads
                 self.dynamic[i] = (*reads,) if takes is None else (takes, *reads)
+        self.drawing = DrawingSteps(model)
         self.class_ids: dict[Hashable, int] = {}  # a step's `fairness_class` result -> its number
 
     def dynamic_class(self, index: int, context: StepContext) -> int:

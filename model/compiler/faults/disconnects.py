@@ -70,17 +70,20 @@ def cut_outcomes(
     if not outcomes:
         yield Disabled(f"the link between {a} and {b} is up")
         return
-    yield from outcomes
     # If both ends notice in this step, a monitor or a synchronous receiver can tell which end is
     # first. So try the other order too.
     if layout.net.world == "ideal" and (layout.observers or layout.policy.synchronous):
-        known = {*map(effect_key, outcomes)}
+        known = {effect_key(outcome): k for k, outcome in enumerate(outcomes)}
         try:
             for after in layout.begin_step(slots).apply_change(Change(cuts=[(b, a)])):
-                if effect_key(outcome := after.outcome()) not in known:
-                    yield outcome
+                outcome = after.outcome()
+                if (k := known.get(effect_key(outcome))) is None:
+                    outcomes.append(outcome)
+                else:
+                    outcomes[k] = outcomes[k]._replace(ways=outcomes[k].ways + outcome.ways)
         except HandlerError as error:  # the first order is still possible
-            yield Outcome(slots, {}, error=error)
+            outcomes.append(Outcome(slots, {}, error=error))
+    yield from outcomes
 
 
 def effect_key(outcome: Outcome) -> Hashable:

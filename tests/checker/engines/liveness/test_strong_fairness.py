@@ -4,7 +4,20 @@ from dataclasses import replace
 
 import pytest
 
-from roamcheck import ALL, Heal, LinkDown, LinkUp, ModelError, Network, Node, Partition, check
+from roamcheck import (
+    ALL,
+    Heal,
+    LinkDown,
+    LinkUp,
+    ModelError,
+    Network,
+    Node,
+    Partition,
+    Program,
+    ReplayMismatch,
+    check,
+    replay,
+)
 
 LINK = "source", "sink"
 BOTH = ["walk", "deliver"]
@@ -15,6 +28,10 @@ class Sink(Node):
 
     def receive(self, sender, message):
         self.has = self.has or message == "event"
+
+
+class Receiver(Sink):
+    pass
 
 
 class Greeter(Sink):
@@ -66,6 +83,10 @@ class Repeater(Sink):
 
 def arrives(sink):
     return sink.has
+
+
+def all_have(node: Receiver):
+    return node.has
 
 
 def pair(source, strongly_fair, **keywords):
@@ -144,3 +165,29 @@ def test_nothing_more_is_assumed(name, options):
 def test_it_is_refused_where_it_cannot_apply(keywords, text):
     with pytest.raises(ModelError, match=text):
         check(contacts(**keywords))
+
+
+def test_it_is_refused_for_programs():
+    class Idle(Program):
+        async def main(self):
+            pass
+
+    with pytest.raises(ModelError, match="cannot be combined with a Program"):
+        check(Network({"sink": Idle()}, eventually_always=[arrives], strongly_fair=["deliver"]))
+
+
+def test_replay_rejects_a_cycle_that_is_only_weakly_fair(tmp_path):
+    check(contacts(strongly_fair=["walk"]))[arrives].trace.save(tmp_path / "dodges.jsonl")
+    with pytest.raises(ReplayMismatch, match="not strongly fair: deliver"):
+        replay(tmp_path / "dodges.jsonl", contacts())
+
+
+@pytest.mark.parametrize(("names", "status"), [(BOTH, "holds"), (["walk"], "violated")])
+def test_a_scope_lets_strongly_fair_moves_go_on(names, status):
+    def model(graph):
+        first, *others = graph
+        nodes = {first: Greeter()} | {name: Receiver() for name in others}
+        moves = {"may": [LinkUp, LinkDown], "strongly_fair": names, "transport": "link"}
+        return Network(nodes, graph, eventually_always=[all_have], **moves)
+
+    assert check(model, nodes=2)["all_have"].status.startswith(status)

@@ -16,7 +16,8 @@ from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.gate import Gate
-from roamcheck.checker.verdicts.verdict import Holds, Unreachable
+from roamcheck.checker.verdicts.untried import luck_warning
+from roamcheck.checker.verdicts.verdict import Holds, Reliance, Unreachable
 from roamcheck.model.compiler.faults.registry import opens_connections
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.support.call_limit import TooManyCalls, recorded_inputs
@@ -195,7 +196,9 @@ def tried[R: Result](result: R, trial: Trial, search: Callable[[Trial], Result],
     result = replace(result, warning_traces={**result.warning_traces, **traces})
     if any(doubt.subject is None for doubt in doubts):  # it concerns every property
         return replacing(result, trial, doubts)
-    if left := [name for name in names if name not in failed and not second[name].ok]:
+    # A pass that rests on doubtful luck settles nothing, unless the first one has that doubt too.
+    lucky = {n for n in names if second[n].reliance > max(result[n].reliance, Reliance.DRAWS)}
+    if left := [n for n in names if n not in failed and (n in lucky or not second[n].ok)]:
         if not failed:
             return unsettled(result, trial, why_undecided(second, left[0]))
         # The search has stopped at its first violation, before it could decide the rest.
@@ -265,7 +268,8 @@ def growing_timeouts(
 
 def why_undecided(second: Result, name: str) -> str:
     if second.stats.complete:
-        return f"{name} is then undecided ({second[name].reason})"
+        why = luck_warning(name, second[name].reliance) or second[name].reason
+        return f"{name} is then undecided ({why})"
     return TOO_LARGE
 
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from array import array
 from collections import defaultdict
-from collections.abc import Hashable, Iterable, Iterator
+from collections.abc import Container, Hashable, Iterable, Iterator
 from functools import cache, partial
 from typing import NamedTuple
 
@@ -32,6 +32,7 @@ from .places import WAITS, Arc, Item
 from .search import Finding, ZoneSearch
 
 type Transition = tuple[int, int, int]  # source, index into the source's arcs, and target
+type Part = tuple[frozenset[int], list[Transition]]  # strongly connected zones, and their arcs
 
 
 class Label(NamedTuple):
@@ -51,12 +52,13 @@ class ZoneCycles:
         self.zones = search.zones()
         numbers = {zone: number for number, zone in enumerate(self.zones)}
         self.arcs: list[list[Arc]] = []
-        self.transitions: list[Transition] = []
+        self.leaving: list[list[Transition]] = []  # by source
         for number, zone in enumerate(self.zones):
             check_interrupt()
             edges = search.queue.edges(zone)
             self.arcs.append([arc for arc, _ in edges])
-            self.transitions += [(number, k, numbers[to]) for k, (_, to) in enumerate(edges)]
+            self.leaving.append([(number, k, numbers[to]) for k, (_, to) in enumerate(edges)])
+        self.transitions = [each for leaving in self.leaving for each in leaving]
         self.lasting = [
             each for each in self.transitions if not self.steps[self.arc(each)[3]].is_transient
         ]
@@ -66,6 +68,7 @@ class ZoneCycles:
         self.inputs = [[s for s in written_slots(step) if s is not None] for step in self.steps]
         self.owed = cache(self.obligations)
         self.drawing = DrawingSteps(search.model)
+        self.unsure: set[str] = set()  # the properties that fail in an end component of zones
         self.trees: dict[Hashable, int] = {}
         self.reliances: dict[str, Reliance] = {}  # of the properties without a refutation
 
@@ -90,7 +93,11 @@ class ZoneCycles:
         }
         luck = Luck(self.drawing)
         parts = partial(self.fair_parts, components, failing)
-        for members, inner in parts(luck if self.drawing.action else None):
+        found: Iterable[Part] = parts(None)
+        if self.drawing.action and (found := [*parts(luck)]):
+            self.unsure.add(prop.name)
+            found = self.sure_parts(prop, found, failing)
+        for members, inner in found:
             return self.lasso(min(members & failing, key=lambda n: self.zones[n].depth), inner)
         self.reliances[prop.name] = reliance_on(luck, lambda other: any(parts(other)))
         return None
@@ -125,10 +132,10 @@ class ZoneCycles:
 
     def fair_parts(
         self,
-        components: Iterable[tuple[frozenset[int], list[Transition]]],
+        components: Iterable[Part],
         wanted: set[int],
         luck: Luck | None = None,
-    ) -> Iterator[tuple[frozenset[int], list[Transition]]]:
+    ) -> Iterator[Part]:
         """Yield the greatest parts of the components that have a fair cycle and a wanted zone."""
         candidates = [*components][::-1]
         while candidates:
@@ -142,36 +149,52 @@ class ZoneCycles:
                 pairs = zip(inner, labels, strict=True)
                 kept = [each for each, (_, lost) in pairs if lost is None or lost in taken]
                 if luck and len(kept) == len(inner):
-                    kept = self.without_luck(members, inner, luck)
+                    inside = set(inner)
+                    kept = [each for each in inner if not self.needs_luck(each, inside, luck)]
                 if len(kept) == len(inner):
                     yield members, inner
                 else:
                     candidates += split(kept)
 
-    def without_luck(
-        self, members: frozenset[int], inner: list[Transition], luck: Luck
-    ) -> list[Transition]:
-        """Return the arcs of a component that a scheduler can allow without a risk of leaving."""
+    def needs_luck(self, transition: Transition, inside: Container[Transition], luck: Luck) -> bool:
+        """Return whether a scheduler that allows an arc risks one that is not `inside`."""
+        number, (_, _, guard, step) = transition[0], self.arc(transition)
         action = self.drawing.action
-        inside = {(each[0], *self.arc(each)[2:]) for each in inner}
-        exits = defaultdict[Hashable, frozenset[int]](frozenset)
-        for number in members:
-            for _, _, guard, step in self.arcs[number]:
-                if step in action and (number, guard, step) not in inside:
-                    exits[number, guard, action[step]] |= {step}
+        if step not in action:
+            return False
+        others = (
+            (each, *self.arc(each)[2:]) for each in self.leaving[number] if each not in inside
+        )
+        exits = frozenset(k for _, g, k in others if (g, action.get(k)) == (guard, action[step]))
+        if not exits:
+            return False
+        row = self.places.source(self.zones[number].place, guard)
+        key = action[step], *[row[slot] for slot in self.inputs[step]]
+        if key not in self.trees:
+            context = step_input(self.steps[step], self.places.state(row))
+            self.trees[key] = self.drawing.tree_number(step, context)
+        return luck.is_needed(step, self.trees[key], exits)
 
-        def needs_luck(transition: Transition) -> bool:
-            number, (_, _, guard, step) = transition[0], self.arc(transition)
-            if not (leaving := exits.get((number, guard, action.get(step)))):
-                return False
-            row = self.places.source(self.zones[number].place, guard)
-            key = action[step], *[row[slot] for slot in self.inputs[step]]
-            if key not in self.trees:
-                context = step_input(self.steps[step], self.places.state(row))
-                self.trees[key] = self.drawing.tree_number(step, context)
-            return luck.is_needed(step, self.trees[key], leaving)
+    def sure_parts(self, prop: Property, parts: list[Part], failing: set[int]) -> Iterator[Part]:
+        """Yield the parts of end components in which a real execution is sure to be trapped.
 
-        return [each for each in inner if not needs_luck(each)]
+        Among zones, the scheduler seems to pick the times after it has seen a draw. So only a cycle
+        that takes no chance is sure, or one after which the property can never be true again.
+        """
+        luck = Luck(self.drawing)
+        arcs = (each for _, inner in parts for each in inner)
+        certain = [each for each in arcs if not self.needs_luck(each, (each,), luck)]
+        yield from self.fair_parts(split(certain), failing)
+        if prop.kind is PropertyKind.EVENTUALLY_ALWAYS and not self.search.queue.waiting:
+            predecessors = defaultdict[int, list[int]](list)
+            for source, _, target in self.transitions:
+                predecessors[target].append(source)
+            # The start has no state, and no arc leads to it.
+            entered = (
+                n for n in predecessors if not self.search.violation(prop, self.zones[n].place)
+            )
+            may_recover = distances([*entered], predecessors)
+            yield from (part for part in parts if part[0].isdisjoint(may_recover))
 
     def obligations(self, number: int) -> frozenset[int]:
         """Return the fairness classes of which a cycle cannot owe one in each of its zones."""

@@ -162,7 +162,9 @@ class ZoneStage(NetworkCheck):
             try:
                 if finding := cycles.refutation(prop):
                     search.findings[prop.name] = finding
-                elif prop.traps and not search.queue.waiting and cycles.may_be_trapped(prop):
+                elif prop.name in cycles.unsure or (
+                    prop.traps and not search.queue.waiting and cycles.may_be_trapped(prop)
+                ):
                     doubted.add(prop.name)
             except MemoryError, RebuildModel:
                 raise

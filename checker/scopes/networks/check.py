@@ -230,7 +230,7 @@ def overall(search: GraphScopeSearch, name: str, stats: ScopesStats) -> Property
     """Combine a property's verdicts on all graphs into one.
 
     A trace on any graph decides the verdict. Otherwise "holds" must be true of every graph, and so
-    must "vacuous".
+    must "vacuous". The graph that needs most of its draws decides what the pass rests on.
     """
     if name in search.traces:
         return search.traces[name].result[name]
@@ -239,7 +239,7 @@ def overall(search: GraphScopeSearch, name: str, stats: ScopesStats) -> Property
         if isinstance(each.verdict, Unknown):
             return each
     if stats.complete and verdicts:
-        best = min(verdicts, key=lambda each: (not each.undecided, each.reason is not None))
+        best = min(verdicts, key=lambda v: (not v.undecided, -v.reliance, v.reason is not None))
         return replace(best, bounds=best.bounds and stats.bounds)
     is_judged = any(isinstance(each.verdict, Holds | HoldsWithin) for each in verdicts)
     return PropertyResult(open_verdict(stats, is_judged))

@@ -23,7 +23,7 @@ import random
 import ssl
 import sys
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from functools import cache, partial
 from types import BuiltinFunctionType, FrameType
@@ -85,6 +85,11 @@ class ProgramDraws(Draws):
         is_program = module_of(frame).startswith((roles.PROGRAMS, roles.OWN_PROGRAMS))
         origin = origin_of(frame.f_globals)
         return is_program or origin not in (Origin.CHECKER, Origin.DIAGNOSTIC)
+
+    @override
+    def select[T](self, options: Sequence[T], is_partly_tried: bool) -> T:
+        self.effects.definition.precision.drawing.add(self.effects.name)
+        return super().select(options, is_partly_tried)
 
     @override
     def has_feature(self, feature: SettingKey) -> bool:

@@ -41,6 +41,7 @@ from .nodes import BUILT_PROGRAMS, ProgramNodes, fault_key
 
 Builds = list[tuple[str, list[Precision]]]  # each program, with what its builds have recorded
 UNSEEDED = "the order of sets varies between processes; start Python with PYTHONHASHSEED=0"
+UNFAIR_DRAWS = "a random draw in {} may be unlucky forever, which really has probability 0"
 BY_HISTORY = (
     "compared by its history of inputs while it holds an unreadable {} (that hides no violation,"
     " but the search ends only if the program does)"
@@ -98,7 +99,10 @@ class ProgramFacts(RuntimeFacts):
         assumed = [(releases.get(text, text), name) for text, name in assumed]
         self.assumed = merged(each for each in assumed if each[0] not in idle)
         of_readers = {reader.assumption for reader in LIBRARY_READERS.values()}
-        self.assumed_by_cycles = merged(each for each in assumed if each[0] in of_readers)
+        unfair = [(UNFAIR_DRAWS, n) for n, made in builds if any(n in p.drawing for p in made)]
+        self.assumed_by_cycles = merged(
+            [*(each for each in assumed if each[0] in of_readers), *unfair]
+        )
         self.hash_seed = hash_seed()
         self.libraries = library_versions({p for _, each in built for p in each.packages})
 

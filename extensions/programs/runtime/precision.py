@@ -66,6 +66,7 @@ class Precision(Caveats):
         # our imitations.
         self.number: Callable[[float, float], float] | None = None
         self.exposed: set[str] = set()  # the nodes whose own code has got an imitation of a float
+        self.drawing: set[str] = set()  # the nodes for which the search has chosen a random value
         # No time passes between timers unless the user sets `tick`. `readings` and `comparisons`
         # serve to warn of code that could notice that. Each key begins with a node's name.
         self.readings: dict[tuple[object, ...], str] = {}  # the uses that need a `tick`, in words

@@ -21,7 +21,7 @@ class Tally(Node):
 
 def called(name):
     def unused(tally):
-        return tally.count == 0
+        return tally.count == 0 or not name  # equal properties would be refused
     unused.__name__ = name
     return unused
 

@@ -130,7 +130,7 @@ def test_a_stored_trace_replays(latency, tmp_path):
     result = check(load(target, params={"latency": latency}), deviations=0)
     path = tmp_path / "trace.jsonl"
     result["polls_little"].trace.save(path)
-    assert json.loads(path.read_text().splitlines()[0])["format"].endswith("6")
+    assert json.loads(path.read_text().splitlines()[0])["format"].endswith("7")
     trace = replay(path, target)
     assert trace.length == 6
     assert trace.time == 0.751464

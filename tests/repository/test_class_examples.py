@@ -74,6 +74,8 @@ def test_class_version_has_the_published_state_count(name, params, states):
         ("deaf_leader", {"fixed": True}, None),
         ("data_mule", {}, None),
         ("data_mule", {"thrifty": True}, "arrives"),
+        ("gossip", {}, None),
+        ("gossip", {"forgetful": True}, "everyone_knows"),
     ],
 )
 def test_fault_model_example_has_the_documented_verdict(name, params, violated):

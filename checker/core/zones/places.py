@@ -39,6 +39,7 @@ from roamcheck.checker.engines.memoized.predicate_memo import PredicateMemos
 from roamcheck.model.compiler.durations import ENDLESS_TICK
 from roamcheck.model.interface import Model, Slot, State, Step, step_input
 from roamcheck.native.extension import Place
+from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.interface import MarkedState
 
 type Arc = tuple[Place, bytes, int, int]  # target, shape, guard and step
@@ -49,8 +50,8 @@ FIRST_TAG = 2  # above the `latest` of a new item, since the tick exceeds every 
 WAITS = -1  # the step of an arc in which an item only ripens, or becomes ready
 
 
-class Unsupported(Exception):
-    """Zones cannot search this model."""
+class Unsupported(RoamcheckError):
+    """Zones cannot search this model. The builder would blame any other class on the user."""
 
 
 class NeedsDeadlines(Exception):

@@ -108,8 +108,6 @@ def by_zones(system, uses_hulls, counts_to_deadlines):
     try:
         return builder.with_model(explore)
     except Exception as error:
-        if isinstance(error.__cause__, places.Unsupported):
-            raise error.__cause__ from None
         if not isinstance(error.__cause__, places.NeedsDeadlines):
             raise
         return by_zones(system, uses_hulls, True)

@@ -24,10 +24,10 @@ from roamcheck.model.compiler.faults.losses import lose
 from roamcheck.model.compiler.faults.partitions import STATUS
 from roamcheck.model.compiler.faults.renewal import Renewal
 from roamcheck.model.compiler.faults.tcp import Tcp
-from roamcheck.model.compiler.layout import HALF_OPEN, LANE, SlotName, has_tag
+from roamcheck.model.compiler.layout import HALF_OPEN, LANE, SlotName, has_tag, require_node
 from roamcheck.model.compiler.moves import action_steps, bound_texts, function_action, move_outcomes
 from roamcheck.model.compiler.timers import UntimedTimeouts, expire
-from roamcheck.model.compiler.validation import flatten_moves, require_node
+from roamcheck.model.compiler.validation import flatten_moves
 from roamcheck.model.interface import StepKind
 from roamcheck.model.network import (
     Crash,

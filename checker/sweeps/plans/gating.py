@@ -27,6 +27,7 @@ class GateFacts(NamedTuple):
     unlisted: Sequence[tuple[str, str]] = ()  # (label, text) of `notices` that are not `warnings`
     tested: Sequence[str] = ()  # the properties that hold, and not vacuously
     accepted: Sequence[str] = ()  # the labels of the warnings that the scenario's file accepts
+    almost_sure: Sequence[str] = ()  # the properties that hold only with probability 1
     # The last three fields record what `gated_row` has done.
     refused: Sequence[str] | None = (
         None  # the `doubts` that counted; None: no gate may change the row
@@ -39,7 +40,10 @@ class GateFacts(NamedTuple):
         return cls(**json.loads(row.get("gate_facts") or "{}"))
 
     def to_text(self) -> str:
-        return json.dumps(self._asdict())
+        facts = self._asdict()
+        if not self.almost_sure:  # the rows of other models stay as earlier releases wrote them
+            del facts["almost_sure"]
+        return json.dumps(facts)
 
     def notices(self, row: JobRow) -> list[CodedWarning]:
         """Return what `Result.notices` was for the row that has these facts."""

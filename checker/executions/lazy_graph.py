@@ -95,6 +95,7 @@ class LazyGraph(StateGraph[StateNode]):
         """Drop all that is stored by state. The tables of steps and predicates stay."""
         self.nodes = {}
         self.fairness_classes = {}
+        self.known_strong_classes = {}
 
     def node_of(self, state: State) -> StateNode:
         """Return the node of a decoded state."""

@@ -15,6 +15,7 @@ from roamcheck.checker.verdicts.verdict import (
 )
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.violation import Violation
+lazy from roamcheck.checker.counterexamples.traces.traps import may_be_left
 
 Choices = list[tuple[int, StateNode]]  # (step index, target), in the model's order
 EXCEPTION = -1  # the index of the built-in property no_exception
@@ -38,6 +39,9 @@ class SampledRun:
         self.nodes = [graph.initial(initial)]
         # By property index: the violation in the last state, and the cycle start for a lasso.
         self.violations: dict[int, tuple[Violation, int | None]] = {}
+        # By property index: the number of steps up to the first violating cycle that a draw can
+        # leave. Only a search can tell whether it needs endless bad luck.
+        self.unlucky: dict[int, int] = {}
         self.failing_step: int | None = None  # a step whose handler raises in the last state
         self._first_visit: dict[StateNode, int] = {}  # position of each possible cycle start
         properties = enumerate(graph.model.properties)
@@ -142,16 +146,30 @@ class SampledRun:
             return
         first_visit = self._first_visit.setdefault(node, len(self.steps))
         # The position at which the cycle starts, or None if this state is new.
-        loop = first_visit if first_visit < len(self.steps) else None
+        repeated = first_visit if first_visit < len(self.steps) else None
         for index, prop in self._liveness:
+            loop = None if index in self.unlucky else repeated  # that search covers later cycles
             # A `leads_to` can also fail without a cycle, if the run ends before its goal holds.
             if loop is not None or prop.kind is PropertyKind.LEADS_TO:
                 # Try the longest cycle through this state, and the shortest.
                 for start in dict.fromkeys((loop, self._previous_visit(loop))):
                     violations = find_violations(self.graph, prop, self.steps, self.nodes, start)
                     # `violations` is a list, or a string that says why there are none.
-                    if not isinstance(violations, str):
+                    if isinstance(violations, str):
+                        continue
+                    if start is not None and self._may_be_left(start):
+                        self.unlucky[index] = len(self.steps)
+                    else:
                         self.violations.setdefault(index, (violations[0], start))
+
+    def _may_be_left(self, loop: int) -> bool:
+        """Return whether a lucky draw may lead out of the cycle `steps[loop:]`."""
+        if not self.graph.fairness.drawing.action:
+            return False
+        try:
+            return may_be_left(self.graph, self.steps[loop:], self.nodes[loop:-1])
+        except HandlerRaised:
+            return True
 
     def _previous_visit(self, first: int | None) -> int | None:
         """Return where the shortest cycle through the last state starts.

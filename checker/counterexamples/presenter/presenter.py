@@ -8,7 +8,13 @@ only on use, so that small checks start quickly.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext, redirect_stdout
+from contextlib import (
+    AbstractContextManager,
+    contextmanager,
+    nullcontext,
+    redirect_stdout,
+    suppress,
+)
 from copy import copy
 from dataclasses import field, replace
 from functools import cache, partial
@@ -75,6 +81,7 @@ lazy from roamcheck.checker.counterexamples.traces.tracking import (
 )
 lazy from roamcheck.checker.counterexamples.wording.line_watch import lines_changing
 
+lazy from ..traces.traps import luck_note
 lazy from . import slot_text
 lazy from .choices import step_choices
 lazy from .dial_text import request_changes
@@ -444,6 +451,10 @@ class NodePresenter(Presenter):
         notes = [WEAK_FAIRNESS] if self.network and trace.cycle_row is not None else []
         if notes and (names := {s.action for s in trace.model.steps if s.strong_class}):
             notes = [f"this assumes strong fairness of {', '.join(sorted(names))} only"]
+        if notes and any(step.draws for step in trace.model.steps):
+            notes += trace.remembered(
+                ("luck", trace.property, trace.loop_start), partial(self.luck_notes, trace)
+            )
         has_timeout = any(EVENTS.get(step.action) == "timeout" for step in trace.steps)
         if self.network and has_timeout and trace.time is None:
             with self.rerunning():
@@ -451,6 +462,12 @@ class NodePresenter(Presenter):
         if not LinkSlots.of(trace.model).live:
             return notes
         return [*stray_reply_notes(trace), *notes]
+
+    def luck_notes(self, trace: Trace) -> list[str]:
+        # Steps outside the trace may raise, or need another build. The trace must print anyway.
+        with suppress(Exception), self.rerunning():
+            return [*filter(None, [luck_note(trace.unfolded)])]
+        return []
 
     def messages(self, trace: Trace) -> list[TrackedMessage]:
         initial = trace.vectors[0]

@@ -36,6 +36,7 @@ class StateSpace[S: Hashable](ABC):
         self.has_move_budget = model.semantics.has_move_budget
         # Caches `fairness_class` by (state, step index).
         self.fairness_classes: dict[tuple[S, int], Hashable] = {}
+        self.known_strong_classes: dict[S, dict[int, int]] = {}
         # The indices of the steps that have constraints; only those can be pruned.
         self.constrained = [index for index, step in enumerate(model.steps) if step.constraints]
 
@@ -148,6 +149,8 @@ class StateSpace[S: Hashable](ABC):
 
     def strong_classes(self, node: S) -> dict[int, int]:
         """Return the strong class of each enabled step that has one; see `fairness.py`."""
+        if node in self.known_strong_classes:
+            return self.known_strong_classes[node]
         classes = {}
         for index in filter(self.fairness.is_strong.__getitem__, self.pending(node)):
             context = step_input(self.model.steps[index], self.state(node))
@@ -155,7 +158,8 @@ class StateSpace[S: Hashable](ABC):
                 classes[index] = self.fairness.strong_class(index, context)
             except HandlerError:
                 classes[index] = index
-        return {index: number for index, number in classes.items() if number != NO_CLASS}
+        self.known_strong_classes[node] = {i: n for i, n in classes.items() if n != NO_CLASS}
+        return self.known_strong_classes[node]
 
 
 class StateGraph[S: Hashable](StateSpace[S]):

@@ -198,6 +198,7 @@ class Runner:
             with gc_disabled():
                 work = partial(self.run_of, max(steps, factor * self.max_steps))
                 run: GraphRun = recorded(self.recorder, self.hunter.launched, work)
+            run = self.hunter.decided(run)
             self.steps += run.length
             if steps > self.max_steps:
                 self.wait_steps += run.length

@@ -111,7 +111,8 @@ class TryingHunter(GraphHunter):
         if isinstance(trial, SearchedRun):
             seed, tries, _, draw_seed = trial.origin
             return search_graph(self.hunt, trial.graph, seed, tries, draw_seed)
-        return self.fast.like(trial).follow(trial.graph, [*filter(is_usual, trial.steps)], None)
+        usual = [*filter(is_usual, trial.steps)]
+        return self.decided(self.fast.like(trial).follow(trial.graph, usual, None))
 
     def trace_of(self, doubt: Doubt) -> Trace | None:
         """Shrink and confirm the failure behind a doubt, and return its trace."""
@@ -160,7 +161,7 @@ def trial_of(
         else:
             improvise = methodcaller("improvise", usual.steps)
             run = hunter.fast.scripted_run(improvise, rng, None, running)
-        if run.failures:
+        if (run := hunter.traps.decided(hunter.hunt, run)).failures:
             audit_nodes(running)
             break
     return run

@@ -362,13 +362,13 @@ class PlainRuns(LiveRuns):
         if isinstance(run, str) or (walk.failures and not run.violations):
             self.report(walk, seed, weigh, run if isinstance(run, str) else "no such failure")
             raise NeedsGraph
-        if not run.violations:
+        if not (run.violations or run.unlucky):
             self.count_clean(seed, walk)
             return False
-        self.count(len(run.steps))
+        self.count(len(run.steps if run.violations else walk.taken))
         sampler.record(run)
         self.observer = self.make_observer()
-        return True
+        return bool(run.violations)
 
     def count_clean(self, seed: int, walk: Walk) -> None:
         """Count a run without a finding, and remember it so that it is skipped after a rebuild."""

@@ -6,8 +6,10 @@ Random runs can refute a property, but never prove it.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from functools import cached_property
 from math import inf
 from random import Random
 from time import monotonic
@@ -29,11 +31,13 @@ from roamcheck.checker.verdicts.verdict import (
     Violated,
 )
 from roamcheck.model.interface import Measure, Model, Property, PropertyKind
+lazy from roamcheck.checker.counterexamples.traces.traps import TrapSearch
 
 from .evidence import Evidence
 from .weights import Weigh, Weights, draw
 
 PROGRESS_INTERVAL = 0.2  # seconds
+MAX_UNDECIDED = 4  # after this many searches for a trap in vain, a property stays suspected
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,6 +113,7 @@ class RunLedger:
         self.live_runs = 0  # the runs that used the user's own node objects, not the graph
         self.disagreements: dict[str, str] = {}  # by property, a failure that was not confirmed
         self.suspicions: dict[str, Suspected] = {}  # by property
+        self.undecided = Counter[str]()  # by property, the searches for a trap that were cut short
         self.error: BaseException | None = None  # what stopped the search; the caller raises it
         self.start_time = monotonic()
         self._next_report = self.start_time + PROGRESS_INTERVAL
@@ -213,9 +218,13 @@ class RunLedger:
 
         If `run` is the result of shrinking, `found_length` is the length of the original run.
         """
-        for property_index in run.violations:
+        paths = {index: run.counterexample(index) for index in run.violations}
+        for index in sorted(self.pending.intersection(run.unlucky).difference(paths)):
+            if trap := self.catching(self.trap_after, run, index):
+                paths[index] = trap
+        for property_index, found in paths.items():
             name = self.names[property_index]
-            path = replace(run.counterexample(property_index), deviations=deviations)
+            path = replace(found, deviations=deviations)
             previous = self.counterexamples.get(name)
             if previous is None or path.length < previous.counterexample.length:
                 # Keep the number of the run that first violated the property.
@@ -227,7 +236,24 @@ class RunLedger:
                 counts = Counts(len(self.graph.nodes), self.steps, self.max_depth, quiescent=0)
                 self.recorder.record(self.model, {name: path}, counts)
                 self._has_news = True
-        self.pending -= run.violations.keys()
+        self.pending -= paths.keys()
+
+    @cached_property
+    def traps(self) -> TrapSearch:
+        return TrapSearch(self.model)
+
+    def trap_after(self, run: SampledRun, index: int) -> Counterexample | None:
+        """Search for a trap from the run's unlucky cycle. If undecided, note a suspicion."""
+        name, end = self.names[index], run.unlucky[index]
+        if self.undecided[name] >= MAX_UNDECIDED:
+            return None
+        verdict = self.traps.from_start(name) or self.traps.from_end(
+            run.graph, name, run.initial, run.steps[:end], run.nodes[: end + 1]
+        )
+        if isinstance(verdict, Suspected):
+            self.suspicions.setdefault(name, verdict)
+            self.undecided[name] += 1
+        return verdict.counterexample if isinstance(verdict, Violated) else None
 
 
 class Sampler(RunLedger):

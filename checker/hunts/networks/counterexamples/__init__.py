@@ -3,5 +3,5 @@
 Random runs use a second, faster implementation of the model, so their failures are never reported
 unconfirmed. `shrinking.py` keeps an edit only if the run still fails in the same way.
 `translation.py` replays the result on the compiled model, and `confirmation.py` checks that the
-replay fails too.
+replay fails too. `traps.py` judges the failures that may need bad luck or an unfair schedule.
 """

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable
 
 from roamcheck.checker.core.live.sparse_slots import SparseState
 from roamcheck.checker.families.findings import Failure
-from roamcheck.checker.hunts.networks.runs import Ending
+from roamcheck.checker.hunts.networks.runs import Ending, Unproved
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import HandlerError
@@ -26,6 +26,7 @@ class Judgement:
         self.loop: int | None = None
         self.reached: set[str] = set()
         self.false_in_cycle: set[str] = set()
+        self.unproved: Unproved | None = None  # the failures that are left to a search
 
     def end(self, reason: Ending) -> None:
         """End the run. An earlier reason is kept, but any failure makes the ending VIOLATION."""

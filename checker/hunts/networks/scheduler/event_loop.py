@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from math import inf
 
+from roamcheck.checker.hunts.networks.execution.actions import Key
 from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
 from roamcheck.checker.hunts.networks.monitors.properties import Part
 from roamcheck.checker.hunts.networks.runs import WAIT, Ending, GraphStep
@@ -36,6 +37,7 @@ class EventLoop:
         # The step count after the latest disturbance or random choice. A cycle cannot begin
         # earlier.
         self.repeatable_from = 0
+        self.draws: dict[Key, int] = {}  # for each step with choices, its latest position
         running.listener = self.note_step
         self.agenda.review(running.state, running.pending())
         self.timeline.judge()
@@ -58,6 +60,24 @@ class EventLoop:
                 agenda.release(changed)
         if running.monitors.lasting:
             self.timeline.note_step(visible)
+        if step.choices and running.has_draws and self.judgement.unproved is None:
+            self.note_draw(step)
+
+    def note_draw(self, step: GraphStep) -> None:
+        """Ask for a search for a trap if a step draws again while a liveness property is unmet.
+
+        Random delays keep a state from repeating, so this stands in for a cycle. It is no reason
+        for a suspicion: the run's ending reports a property that stays unmet.
+        """
+        position = len(self.running.steps)
+        earlier = self.draws.setdefault(step[:3], position)
+        failures = (
+            *self.timeline.lapses.after(earlier),
+            *self.running.monitors.endless_failures(earlier),
+        )
+        if earlier < position and failures:
+            self.running.note_unproved(failures, is_suspicious=False)
+        self.draws[step[:3]] = position
 
     def note_disturbance(self, step: GraphStep) -> None:
         self.timeline.disturbed = step.time

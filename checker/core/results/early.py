@@ -18,7 +18,10 @@ from roamcheck.checker.verdicts.verdict import Unconfirmed
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ReplayMismatch
 from roamcheck.nodes.support.records import record
-lazy from roamcheck.checker.counterexamples.traces.lassos import drawn_timers_in_cycle
+lazy from roamcheck.checker.counterexamples.traces.lassos import (
+    drawn_timers_in_cycle,
+    has_drawing_cycle,
+)
 
 lazy from .replay import build_trace
 
@@ -70,7 +73,10 @@ class Announcer:
     def add(self, violation: EarlyViolation) -> None:
         """Queue a violation that has been replayed, unless its property already has one."""
         # A cycle with drawn timers is judged only after the search; see `core/drawn_timers.py`.
-        if self.is_wanted(violation.name) and not drawn_timers_in_cycle(violation.trace):
+        # So is a cycle with draws and rounded durations; see `Refinement.with_real_traps`.
+        trace = violation.trace
+        is_unsure = self.builder.system.learned.is_widened and has_drawing_cycle(trace)
+        if self.is_wanted(violation.name) and not (is_unsure or drawn_timers_in_cycle(trace)):
             self.confirmed.add(violation.name)
             self.waiting.append(violation)
 

@@ -65,7 +65,9 @@ def new_stage(check: NetworkCheck, known: Result) -> ZoneStage:
     """Return a stage with a builder of its own, since that records which code has run."""
     system = check.builder.system
     options = check.options
-    builder = NetworkBuilder(replace(system, learned=without_widening(system.learned) | FOR_ZONES))
+    # Ticks may have been refined to the exact scale, which would override the tick of zones.
+    learned = replace(without_widening(system.learned), stays_exact=False)
+    builder = NetworkBuilder(replace(system, learned=learned | FOR_ZONES))
     builder.record_reach()
     if options.max_states == system.default_max_states:
         options = replace(options, max_states=DEFAULT_ZONES)

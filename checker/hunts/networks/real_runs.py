@@ -295,7 +295,8 @@ class Runner:
             for n in result
             if n in self.names and not result[n].undecided
         }
-        bounded |= {n: replace(bounded[n], verdict=Holds()) for n in self.triggered() & {*bounded}}
+        for name in self.triggered() & {*bounded}:
+            bounded[name] = replace(bounded[name], verdict=Holds(reliance=result[name].reliance))
         return replace(
             result,
             properties={**result.properties, **bounded},

@@ -284,3 +284,32 @@ def test_checkpoint_uri_is_refused(counter_file):
 
 def test_pytest_fixture_accepts_the_spark_engine(roamcheck, counter_file):
     roamcheck(str(counter_file), engine="spark").holds("small").violated("not_two")
+
+
+WALK = """
+import random
+from roamcheck import Network, Node
+
+class Client(Node):
+    window = 0
+
+    def timers(self):
+        return [] if self.window == {goal} else ["retry"]
+
+    def timeout(self, name):
+        self.window = max(0, self.window + random.choice([-1, 1]))
+
+def done(client):
+    return client.window == {goal}
+
+def model():
+    small = lambda client: client.window < 4
+    return Network(dict(client=Client()), constraint=small, eventually_always=[done])
+"""
+
+
+@pytest.mark.parametrize(("goal", "holds"), [(2, True), (-2, False)])
+def test_draws_are_fair_as_in_the_reference_engine(tmp_path, goal, holds):
+    (path := tmp_path / "walk.py").write_text(WALK.format(goal=goal))
+    done = assert_agrees(path)["done"]
+    assert (bool(done.reliance), done.failed) == (holds, not holds)

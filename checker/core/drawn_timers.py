@@ -4,6 +4,8 @@ The search picks the length of a timer that a wide draw sets, and may pick the s
 Two candidates of a randomized election then tie forever, which really has probability 0. So a cycle
 in which such a timer runs counts only if it fails whatever lengths are picked from there on, or if
 the property also fails when the search has no lengths to pick.
+
+Rounded durations also give the search lengths to pick, with which it may undo a lucky draw.
 """
 
 from __future__ import annotations
@@ -13,10 +15,13 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from roamcheck.checker.counterexamples.traces.lassos import drawn_timers_in_cycle
+from roamcheck.checker.counterexamples.traces.lassos import drawn_timers_in_cycle, has_drawing_cycle
+from roamcheck.checker.counterexamples.traces.spaces import ReferenceGraph
 from roamcheck.checker.counterexamples.traces.trace import Trace
+from roamcheck.checker.counterexamples.traces.traps import may_be_left
 from roamcheck.checker.engines import auto
-from roamcheck.checker.verdicts.verdict import Holds, Unknown
+from roamcheck.checker.verdicts.conflict import Conflict
+from roamcheck.checker.verdicts.verdict import Holds, Mistimed, Unknown
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.learned import FIXED_PERCENTILE, Learned, SettingKey
@@ -32,6 +37,7 @@ NEEDS_BAD_LUCK = (
     "it fails in a cycle that may need an unlucky length of timer {!r} of {} in every round;"
     " `roamcheck simulate` shows how soon real draws end it"
 )
+NEEDS_ROUNDING = "it fails with rounded durations, in a cycle that luck may end with the exact ones"
 
 type Search = Callable[[str, Learned], Result]  # checks one property again, with further facts
 
@@ -54,6 +60,25 @@ def with_chance_doubted(result: Result, search: Search | None = None) -> Result:
         except KeyboardInterrupt as cause:
             result = stopped_by(result, cause)
         result = replace(result, properties={**result.properties, name: judged})
+    return result
+
+
+def without_rounded_traps(result: Result) -> Result:
+    """Withdraw each lasso of a widened model that a draw can leave, so that exact ticks decide.
+
+    The lasso has real times, but the runs that undo a lucky draw may need rounded ones. That does
+    not matter if the property can never be true again.
+    """
+    for name, trace in result.traces.items():
+        if not has_drawing_cycle(trace) or drawn_timers_in_cycle(trace):
+            continue
+        lasso = trace.unfolded
+        steps = [step.index for step in lasso.steps[lasso.loop_start :]]
+        states = lasso.vectors[lasso.loop_start : -1]
+        if may_be_left(ReferenceGraph(lasso.model), steps, states) and not never_recovers(trace):
+            verdict = Mistimed(NEEDS_ROUNDING, Conflict(()), trace.length)
+            doubted = PropertyResult(verdict, required=result[name].required)
+            result = replace(result, properties={**result.properties, name: doubted})
     return result
 
 

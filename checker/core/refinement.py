@@ -38,18 +38,11 @@ from roamcheck.nodes.learned import RebuildWith
 from roamcheck.nodes.support.records import record
 from roamcheck.nodes.violation import Violation
 lazy from roamcheck.checker.core.diagnosis.explain import impossible_growth
-lazy from roamcheck.checker.counterexamples.traces.lassos import (
-    drawn_timers_in_cycle,
-    has_drawing_cycle,
-)
-lazy from roamcheck.checker.counterexamples.traces.spaces import ReferenceGraph
-lazy from roamcheck.checker.counterexamples.traces.traps import may_be_left
 
 from .networks.buildable import BuildableNetwork
 from .results.replay import Execution, build_trace
 from .results.result import PropertyResult, Result
 from .system import ModelBuilder
-lazy from .drawn_timers import never_recovers
 
 # A widened search is interrupted for a finer scale only once it has this many states. A smaller
 # search is left to finish, since it may decide other properties.
@@ -62,7 +55,6 @@ MAX_HORIZON = 100_000  # ticks, each of which is a step of a trace
 EXACTNESS_FACTOR = 4
 # Exact ticks are tried as a fallback if no duration takes more ticks than this.
 AFFORDABLE_TICKS = 10_000
-UNSURE_TRAP = "it fails with rounded durations, in a cycle that luck may end with the exact ones"
 # A property that fails in every quiescent state, so that a search yields a path to such a state.
 RESTS = Property("rests", PropertyKind.QUIESCENT, (Predicate((), lambda _: Violation("at rest")),))
 
@@ -123,27 +115,6 @@ class Refinement:
             verdict = Mistimed(why, impossible.conflict, path.length)
             doubted = {name: replace(result[name], verdict=verdict, bounds=None) for name in names}
             return replace(result, properties={**result.properties, **doubted})
-        return result
-
-    def with_real_traps(self, result: Result) -> Result:
-        """Withdraw each lasso that a draw can leave, so that exact durations decide its property.
-
-        The lasso has real times, but the runs that undo a lucky draw may need rounded ones. That
-        does not matter if the property can never be true again. `drawn_timers.py` judges a cycle
-        with a timer of random length.
-        """
-        for name, trace in result.traces.items() if self.scale else ():
-            if not has_drawing_cycle(trace) or drawn_timers_in_cycle(trace):
-                continue
-            lasso = trace.unfolded
-            steps = [step.index for step in lasso.steps[lasso.loop_start :]]
-            states = lasso.vectors[lasso.loop_start : -1]
-            if may_be_left(ReferenceGraph(lasso.model), steps, states) and not never_recovers(
-                trace
-            ):
-                verdict = Mistimed(UNSURE_TRAP, Conflict(()), trace.length)
-                doubted = PropertyResult(verdict, required=result[name].required)
-                result = replace(result, properties={**result.properties, name: doubted})
         return result
 
     def next_scale(self, result: Result) -> Scale | None:

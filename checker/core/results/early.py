@@ -73,7 +73,7 @@ class Announcer:
     def add(self, violation: EarlyViolation) -> None:
         """Queue a violation that has been replayed, unless its property already has one."""
         # A cycle with drawn timers is judged only after the search; see `core/drawn_timers.py`.
-        # So is a cycle with draws and rounded durations; see `Refinement.with_real_traps`.
+        # So is a cycle with draws and rounded durations.
         trace = violation.trace
         is_unsure = self.builder.system.learned.is_widened and has_drawing_cycle(trace)
         if self.is_wanted(violation.name) and not (is_unsure or drawn_timers_in_cycle(trace)):

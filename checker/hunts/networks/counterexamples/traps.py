@@ -65,10 +65,10 @@ class RunTraps:
         is_futile = not run.unproved.is_suspicious or (key, run.unproved.state) in self.undecided
         if self.whole[key] or is_futile:
             return self.whole[key]
-        result = from_end(hunt, run, name)[name]
-        if result.suspected:
+        prop = from_end(hunt, run, name)[name]
+        if prop.suspected:
             self.undecided.add((key, run.unproved.state))
-        return result.verdict
+        return prop.verdict
 
 
 def confirm_trap(hunt: NetworkHunt, run: FastRun, name: str) -> Result:
@@ -89,7 +89,7 @@ def from_start(hunt: NetworkHunt, run: FastRun, name: str) -> Result | None:
 
     def search(model: Model) -> Result | None:
         verdict = TrapSearch(model).from_start(name)
-        return verdict and result_of(builder, hunt, model, name, verdict)
+        return None if verdict is None else result_of(builder, hunt, model, name, verdict)
 
     with suppress(ModelError, UsageError):  # not every timed model allows ticks
         return builder.with_model(search)

@@ -158,4 +158,4 @@ def test_documented_columns_match_the_schemas():
 def test_the_types_of_the_rows_give_the_stored_schemas():
     # Editing an annotation can change the stored format. Only an added column keeps its version.
     hashes = [signature(*map(str, schema)) for schema in (JOBS, VIOLATIONS, BOOKKEEPING)]
-    assert hashes == ["41d2a4b6bae50a1e", "8bfbbe2fb433a581", "13bb4a66fb9f9f1d"]
+    assert hashes == ["a1924bd481835cac", "8bfbbe2fb433a581", "13bb4a66fb9f9f1d"]

@@ -4,8 +4,9 @@ It shares only the user's vocabulary with roamcheck. It omits function moves, mo
 `within`, several initial states and requests of more than two parts.
 """
 
+from copy import copy
 from inspect import signature
-from itertools import permutations
+from itertools import chain, permutations, product
 from math import gcd, inf
 from typing import Any, NamedTuple
 
@@ -15,7 +16,7 @@ from support.oracle import steps
 from support.oracle.steps import FAIR_LOSS, MOVE, OPTIONAL, PROTOCOL, REPEATABLE
 from support.oracle.tcp import TcpWorld
 from support.oracle.transports import LinkWorld
-from support.oracle.world import QUEUES, AfterCut, Disabled, NeedsChoice, NeedsFinerTick
+from support.oracle.world import QUEUES, AfterCut, Disabled, NeedsChoice, NeedsDraw, NeedsFinerTick
 
 
 class TooLarge(Exception):
@@ -26,6 +27,8 @@ class Edge(NamedTuple):
     kind: str
     fairness: Any
     target: int | None  # None: the step is pruned, but counts as enabled
+    drawn: frozenset = frozenset()  # the targets that a scheduler risks by aiming at this one
+    instance: Any = None  # of an action in `strongly_fair`
 
 
 class View(NamedTuple):
@@ -56,7 +59,7 @@ class Graph:
         for state in self.outcomes((), (steps.start,)):
             self.add(state)
         for state in self.states:  # grows
-            self.edges.append(list(self.expand(state)))
+            self.edges.append(list(dict.fromkeys(self.expand(state))))
             if len(self.states) > max_states:
                 raise TooLarge
         self.views = [view(state) for state in self.states]
@@ -93,43 +96,77 @@ class Graph:
         state = self.renewed(state)
         if state not in self.ids:
             queues = (*QUEUES, "linked") if self.network.connections == inf else QUEUES
-            if any(key[0] in queues and len(value) > self.network.capacity for key, value in state):
+            sizes = (len(value) for key, value in state if key[0] in queues)
+            if max(sizes, default=0) > self.network.capacity or not self.meets_constraint(state):
                 self.is_bounded = True
                 return None
             self.ids[state] = len(self.states)
             self.states.append(state)
         return self.ids[state]
 
-    def outcomes(self, state, call, choices=()):
+    def meets_constraint(self, state):
+        constraint = self.network.constraint
+        return not constraint or is_true(constraint, signature(constraint).parameters, view(state))
+
+    def outcomes(self, state, call):
+        return [after for lottery in self.lotteries(state, call) for after in lottery]
+
+    def lotteries(self, state, call, choices=()):
+        """Return the states that chance can give, for each strategy of the scheduler in a step.
+
+        A strategy makes each choice, knowing the draws before it. A result in which the step is
+        disabled is left out, since the scheduler can try again.
+        """
         world = self.world(self.network, self.tick, state, choices)
         try:
             steps.apply(world, *call)
-            return [world.finish()]
+            return [[world.finish()]]
         except Disabled:
-            return []
+            return [[]]
         except NeedsChoice as choice:
-            options = range(*choice.args)
-        return [after for i in options for after in self.outcomes(state, call, (*choices, i))]
+            options, is_draw = range(*choice.args), isinstance(choice, NeedsDraw)
+        branches = [self.lotteries(state, call, (*choices, i)) for i in options]
+        if is_draw:
+            return [[*chain(*strategy)] for strategy in product(*branches)]
+        return [*chain(*branches)]
 
     def expand(self, state):
         world, must_wait = self.world(self.network, self.tick, state), False
         for step in steps.candidates(world):
-            for after in self.outcomes(state, step.call):
-                must_wait |= step.is_due
-                is_cut = isinstance(after, AfterCut) and step.kind != REPEATABLE
-                kind = OPTIONAL if is_cut else step.kind
-                yield Edge(kind, step.fairness or step.call, self.add(after))
+            is_strong = step.instance and step.instance[0] in self.network.strongly_fair
+            for lottery in self.lotteries(state, step.call):
+                targets = [self.add(after) for after in lottery]
+                drawn = frozenset(targets) - {None}  # a pruned result is no way out of a cycle
+                for after, target in zip(lottery, targets, strict=True):
+                    must_wait |= step.is_due
+                    is_cut = isinstance(after, AfterCut) and step.kind != REPEATABLE
+                    kind = OPTIONAL if is_cut else step.kind
+                    instance = step.instance if is_strong and not is_cut else None
+                    yield Edge(kind, step.fairness or step.call, target, drawn, instance)
         if world.is_timed:
             if must_wait:
                 yield Edge(PROTOCOL, "tick", None)
             elif (after := self.outcomes(state, ("age",))[0]) != state:
                 yield Edge(PROTOCOL, "tick", self.add(after))
 
+    def instances(self, i):
+        """Return the instances of strongly fair actions that are enabled in a state."""
+        return {edge.instance for edge in self.edges[i]} - {None}
+
+    def without(self, field):
+        """Return this graph without fair draws ("drawn") or strong fairness ("instance")."""
+        graph, blank = copy(self), {field: Edge._field_defaults[field]}
+        graph.edges = [[edge._replace(**blank) for edge in edges] for edges in self.edges]
+        return graph
+
     def inner_edges(self, states):
         return [(i, edge) for i in states for edge in self.edges[i] if edge.target in states]
 
     def on_fair_cycles(self, edges):
-        """Return the states that lie on a fair cycle of these `(source, edge)` pairs."""
+        """Return the states among which a fair scheduler can stay, whatever is drawn.
+
+        It may use only these `(source, edge)` pairs.
+        """
         edges = [(i, edge) for i, edge in edges if edge.kind != REPEATABLE]
         sccs = list(nx.strongly_connected_components(digraph(edges)))
         scc_of = {i: number for number, scc in enumerate(sccs) for i in scc}
@@ -139,7 +176,13 @@ class Graph:
                 inside.setdefault(scc_of[i], []).append((i, edge))
         for number, inner in inside.items():
             taken = {edge.fairness for _, edge in inner if edge.kind in (PROTOCOL, MOVE)}
-            fair = [(i, e) for i, e in inner if e.kind != FAIR_LOSS or e.fairness in taken]
+            served = {None, *(edge.instance for _, edge in inner)}
+            fair = [
+                (i, edge)
+                for i, edge in inner
+                if edge.kind != FAIR_LOSS or edge.fairness in taken
+                if edge.drawn <= sccs[number] and self.instances(i) <= served
+            ]
             if len(fair) < len(inner):
                 result |= self.on_fair_cycles(fair)
             elif set.intersection(*(self.enabled[i] for i in sccs[number])) <= taken:
@@ -148,7 +191,7 @@ class Graph:
 
     def final(self, states):
         """Return the states where a fair execution within `states` ends or keeps returning."""
-        terminal = {i for i in states if not self.enabled[i]}
+        terminal = {i for i in states if not self.enabled[i] and not self.instances(i)}
         return terminal | self.on_fair_cycles(self.inner_edges(states))
 
     def violating(self, prop):
@@ -167,21 +210,20 @@ class Graph:
         """Return each property's verdict, by name."""
         network, states, result = self.network, set(range(len(self.states))), {}
         final = self.final(states)
-        scopes = (
-            (network.always, states),
-            (network.when_quiescent, self.quiescent),
-            (network.eventually_always, final),
-        )
-        for props, scope in scopes:
+        # An execution with endless bad luck refutes nothing, but it is fair.
+        fair = final or self.without("drawn").final(states)
+        for props, scope in (network.always, states), (network.when_quiescent, self.quiescent):
             result |= {p.__name__: verdict(self.violating(p) & scope, scope) for p in props}
+        for p in network.eventually_always:
+            result[p.__name__] = verdict(self.violating(p) & final, fair)
         for p in network.sometimes:
             result[p.__name__] = "comes-about" if states - self.violating(p) else "never"
         for p, q in network.leads_to:
             name = f"{p.__name__} leads to {q.__name__}"
-            result[name] = verdict(self.avoiding(q) - self.violating(p), final)
+            result[name] = verdict(self.avoiding(q) - self.violating(p), fair)
         if network.terminates:
             edges = [(i, e) for i, e in self.inner_edges(states) if e.kind not in (MOVE, OPTIONAL)]
-            result["rests"] = verdict(self.on_fair_cycles(edges), final)
+            result["rests"] = verdict(self.on_fair_cycles(edges), fair)
         return result
 
 

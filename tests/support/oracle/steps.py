@@ -16,6 +16,7 @@ class Step(NamedTuple):
     fairness: Any = None  # the fairness class; by default, the call
     is_due: bool = False  # time waits while the step is enabled
     may_recur: bool = False  # a timeout or a failing dial, which is not pending work
+    instance: tuple = ()  # for strong fairness: the action's name in traces, and what it acts on
 
 
 def candidates(world):
@@ -28,11 +29,24 @@ def candidates(world):
     for name, peer in permutations(names, 2):
         yield from link_steps(world, name, peer)
     yield from budget_steps(world, names)
-    for index in range(len(world.network.moves)):
-        yield Step(MOVE, (listed_move, index))
+    for index, entry in enumerate(world.network.moves):
+        for move in in_order(entry)[world.get(("done", index), 0) :][:1]:
+            yield Step(MOVE, (listed_move, index, move), instance=(action_of(move), index, move))
     for move in world.network.may:
         kind = OPTIONAL if world.network.concurrent_moves == ALL else REPEATABLE
-        yield Step(kind, (paid, "concurrent_moves", paid, "at_most", apply_move, move))
+        call = (paid, "concurrent_moves", paid, "at_most", apply_move, move)
+        yield Step(kind, call, instance=(action_of(move), move))
+
+
+def in_order(entry):
+    return entry if isinstance(entry, list | tuple) else [entry]
+
+
+def action_of(move):
+    """Return a move's name in traces."""
+    if isinstance(move, Walk):  # as are `LinkUp` and `LinkDown`
+        return "walk"
+    return "tell" if isinstance(move, Inject) else type(move).__name__.lower()
 
 
 def node_steps(world, name):
@@ -41,9 +55,11 @@ def node_steps(world, name):
             yield Step(FAULT, (paid, "early_timeouts", timeout, name, timer))
         elif not earliest:
             fairness = ("timer", name, timer, timer in world["flipped", name], latest)
-            yield Step(PROTOCOL, (timeout, name, timer), fairness, not latest, may_recur=True)
+            links = tuple(peer for peer in world.network.nodes if world["linked", name, peer])
+            call, instance = (timeout, name, timer), ("timeout", name, timer, links)
+            yield Step(PROTOCOL, call, fairness, not latest, may_recur=True, instance=instance)
     for action in world.listed(name, "actions"):
-        yield Step(OPTIONAL, ("call", name, "act", action))
+        yield Step(OPTIONAL, ("call", name, "act", action), instance=("act", name, action))
     for request, _, latest in world["requests", name][:1]:
         if world.network.transport == "tcp":
             fails = any(is_failing_dial(world, name, part) for part in request[-1:] + request[:1])
@@ -91,7 +107,9 @@ def channel_steps(world, sender, to):
         if world.can_pay("losses", sender, to):
             yield Step(kind, (charged, "losses", (sender, to), lose, *args), fairness)
         if index == 0 or network.order == "any":
-            yield Step(PROTOCOL, (deliver, *args), fairness, not item.latest)
+            is_dropped = world.is_blocked(sender, to) or world["down", to]
+            instance = () if is_dropped else ("deliver", sender, to, item.value)
+            yield Step(PROTOCOL, (deliver, *args), fairness, not item.latest, instance=instance)
             yield Step(FAULT, (charged, "duplicates", args[:2], arrive, sender, to, item.value))
 
 
@@ -271,12 +289,9 @@ def heal(world, cause):
     require(world.pop(("blocked", cause), ()))
 
 
-def listed_move(world, index):
-    entry, done = world.network.moves[index], world.get(("done", index), 0)
-    sequence = entry if isinstance(entry, list | tuple) else [entry]
-    require(done < len(sequence))
-    world["done", index] = done + 1
-    apply_move(world, sequence[done])
+def listed_move(world, index, move):
+    world["done", index] = world.get(("done", index), 0) + 1
+    apply_move(world, move)
 
 
 def apply_move(world, move):

@@ -20,12 +20,24 @@ class NeedsChoice(Exception):
     """The step must run again for each of `args[0]` options."""
 
 
+class NeedsDraw(NeedsChoice):
+    """Chance picks the option, and not the scheduler."""
+
+
 class NeedsFinerTick(Exception):
     """The tick does not divide the microseconds in `args`."""
 
 
 class AfterCut(frozenset):
     """A state, as reached by a step in which a handler was cut short."""
+
+
+class Choice(tuple):
+    """A handler's alternatives, of which the scheduler picks one. Each may branch again."""
+
+
+class Draw(Choice):
+    """A handler's alternatives, each of which has a positive probability."""
 
 
 class Item(NamedTuple):
@@ -70,7 +82,7 @@ class World(dict):
         if len(options) == 1:
             return options[0]
         if not self.choices:
-            raise NeedsChoice(len(options))
+            raise (NeedsDraw if isinstance(options, Draw) else NeedsChoice)(len(options))
         return options[self.choices.pop(0)]
 
     def accounts(self, budget, *place):
@@ -120,7 +132,9 @@ class World(dict):
         keywords = {"connection": connection} if method.__code__.co_kwonlyargcount else {}
         result = method(*args, **keywords)
         if isgenerator(result):
-            result = self.choose(list(result))
+            result = Choice(result)
+        while isinstance(result, Choice):
+            result = self.choose(result)
         require(result is not LATER)
         if result is None:
             return

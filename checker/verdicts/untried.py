@@ -36,7 +36,10 @@ def luck_warning(name: str, reliance: Reliance) -> CodedWarning | None:
     """
     cycle = f"{name} fails in a cycle that ends only by a draw"
     if reliance is Reliance.PARTLY_TRIED_DRAWS:
-        text = f"{cycle} of which not all values are tried; draw with random.choice or choices"
+        text = (
+            f"{cycle} of which not all values are tried, or whose generator may be fixed by a seed"
+            " or a saved state; draw with random.choice or choices"
+        )
         return CodedWarning(Code.UNEXPLORED_RANDOM, text, name)
     if reliance is Reliance.DEAD_ENDS:
         text = f"{cycle} after which every execution exceeds a bound"

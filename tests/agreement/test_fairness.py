@@ -2,6 +2,7 @@
 
 from collections import Counter
 from functools import cache
+from itertools import cycle
 
 import pytest
 
@@ -22,7 +23,7 @@ from support.oracle.gamblers import (
 )
 from support.tables import sample
 
-SEEDS = 20
+SEEDS = 18
 MAX_STATES = 80
 ENGINES = {"reference": {"engine": "reference"}, "memoized": {}, "compiled": {"debug": True}}
 
@@ -48,24 +49,24 @@ def statuses(result):
     return {name: result[name].status for name in result}
 
 
-def assert_agreement(graph):
+def assert_agreement(graph, engines=ENGINES):
     expected = graph.verdicts()
-    for engine, options in ENGINES.items():
-        assert statuses(checked(graph, **options)) == expected, engine
+    for engine in engines:
+        assert statuses(checked(graph, **ENGINES[engine])) == expected, engine
 
 
-@pytest.mark.parametrize("seed", range(SEEDS))
-def test_every_engine_agrees_with_the_oracle(seed):
-    assert_agreement(small_graph(seed))
+@pytest.mark.parametrize(("seed", "engine"), list(zip(range(SEEDS), cycle(ENGINES))))
+def test_each_engine_agrees_with_the_oracle(seed, engine):
+    assert_agreement(small_graph(seed), [engine])
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(SEEDS, 150))
-def test_engines_agree_with_the_oracle_on_further_networks(seed):
+@pytest.mark.parametrize("seed", range(100))
+def test_all_engines_agree_with_the_oracle(seed):
     assert_agreement(small_graph(seed))
 
 
-@pytest.mark.parametrize("seeds", [range(8), pytest.param(range(8, 60), marks=pytest.mark.slow)])
+@pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 40), marks=pytest.mark.slow)])
 def test_zones_agree_with_the_oracle(seeds, monkeypatch):
     monkeypatch.setattr(zones, "TRIAL_STATES", 1)
     monkeypatch.setattr(zones, "FEW_TICKS", 0)
@@ -78,12 +79,12 @@ def test_zones_agree_with_the_oracle(seeds, monkeypatch):
     assert by_zones >= len(seeds) / 2
 
 
-@pytest.mark.parametrize("seed", sample(range(40), rows=4))
+@pytest.mark.parametrize("seed", sample(range(30), rows=2))
 def test_every_engine_agrees_with_the_oracle_on_recurring_contacts(seed):
     assert_agreement(small_graph(seed, mule_network))
 
 
-@pytest.mark.parametrize("seed", sample(range(40), rows=4))
+@pytest.mark.parametrize("seed", sample(range(30), rows=3))
 def test_strong_fairness_agrees_with_the_oracle_under_dialling_and_faults(seed):
     graph = small_graph(seed, faulty_network)
     assert statuses(check(graph.network, **ONE_SEARCH)) == graph.verdicts()

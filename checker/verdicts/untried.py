@@ -38,7 +38,7 @@ def luck_warning(name: str, reliance: Reliance) -> CodedWarning | None:
     if reliance is Reliance.PARTLY_TRIED_DRAWS:
         text = (
             f"{cycle} of which not all values are tried, or whose generator may be fixed by a seed"
-            " or a saved state; draw with random.choice or choices"
+            " or a saved state; draw with random.choice or choices, from an unseeded generator"
         )
         return CodedWarning(Code.UNEXPLORED_RANDOM, text, name)
     if reliance is Reliance.DEAD_ENDS:

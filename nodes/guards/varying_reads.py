@@ -8,6 +8,7 @@ were tied. The import of a library is not watched, since that would take tenths 
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from itertools import islice, pairwise
@@ -40,6 +41,9 @@ DEFINERS |= {"pydantic", "re", "typing", "typing_extensions", "unittest", "_weak
 # The seeds that a model's function has given to the `random` module. They stay in effect, but a
 # later model in this process does not have them when it is checked alone.
 LEFT_SEEDS: set[object] = set()
+# The namespaces of the user's modules that have given `random` a fixed seed, by name. Under None is
+# that of the latest model's function, if the function has done so.
+SEEDING: dict[str | None, dict[str, Any]] = {}
 
 
 class Reads(observer.Watcher):
@@ -53,6 +57,7 @@ class Reads(observer.Watcher):
         self.code: dict[CodeType, dict[str, Any]] = {}  # the user's that has run, with its globals
         self.largest_set = 0
         self.has_readings = False  # of a clock, or of `MACHINE`
+        self.has_draws = False
         self.is_seeded: dict[Random, bool] = {}
         self.states: dict[Random, Any] = {}  # of the generators, before their first use
         self.imports: list[FrameType] = []  # the running frames of imports and top-level code
@@ -64,6 +69,8 @@ class Reads(observer.Watcher):
     def run[T](self, function: Callable[[], T]) -> T:
         """Return `function()`, and watch it."""
         prepare_to_watch()
+        if self.watches_calls:
+            SEEDING.pop(None, None)
         # These calls are too common to report to the watchers of handlers, so they are taken back.
         added = {*MACHINE, *SORTERS, "hash"} - observer.C_NAMES
         observer.C_NAMES.update(added)
@@ -134,6 +141,10 @@ class Reads(observer.Watcher):
             self.is_seeded[generator] = seed is not None and is_fixed
             if is_global:
                 (LEFT_SEEDS.discard if self.imports else LEFT_SEEDS.add)(seed)
+                is_shared = self.is_seeded[generator] and (is_written(seed) or not self.has_draws)
+                if is_shared and (frames := user_frames(frame)):
+                    namespace = (self.imports or frames[:1])[-1].f_globals
+                    SEEDING[namespace.get("__name__") if self.imports else None] = namespace
             return
         if generator not in self.is_seeded:
             self.states[generator] = generator.getstate()
@@ -181,6 +192,7 @@ class Reads(observer.Watcher):
         # A time or a process ID is no draw, though a seed may come from it.
         is_reading = reads_clock(cause) or cause in MACHINE.values()
         self.has_readings |= is_reading
+        self.has_draws |= not (is_order or is_reading)
         if callee is not None and not is_order and not reads_clock(cause):
             cause = public_name(callee).replace("random.Random.", "random.")
         if self.imports:
@@ -211,6 +223,17 @@ class Reads(observer.Watcher):
 
         call.replace(frame, len(names) - names.index("key") + 1, key, recording_key)
         self.rankings.append((causes_at(frame), sorter, keys))
+
+
+def has_seeded_random() -> bool:
+    """Return whether the model's function, or a module that is still loaded, has seeded `random`.
+
+    Every real process then draws the same sequence.
+    """
+    return any(
+        name is None or getattr(sys.modules.get(name), "__dict__", None) is namespace
+        for name, namespace in SEEDING.items()
+    )
 
 
 def prepare_to_watch() -> None:

@@ -26,7 +26,7 @@ def test_advice_replaces_any_spelling(given, tmp_path):
     ("words", "heading"),
     [
         ("broker-migration-publish --property delivered", "This sweep computes probabilities."),
-        ("--brokers 2 --seeds 1", "This sweep measures delivery"),
+        ("--brokers 2 --seeds 1", "Delivery and cost, 1 run"),
     ],
 )
 def test_a_sweep_with_a_rate_says_which_job_it_does(words, heading, tmp_path):

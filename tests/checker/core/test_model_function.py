@@ -159,3 +159,39 @@ def test_pytest_watches_the_import_of_a_model(write, tmp_path):
     (tmp_path / "test_it.py").write_text(test)
     done = subprocess.run([sys.executable, "-m", "pytest"], capture_output=True, text=True)
     assert (done.returncode, "X depends on email.utils.make_msgid()" in done.stdout) == (1, True)
+
+
+TIE = """
+import os, random
+from roamcheck import Network, Node
+{top}
+class Peer(Node):
+    def __init__(self, other):
+        self.other, self.is_done = other, False
+    def start(self):
+        self.coin = random.randrange(2)
+        self.send(self.other, self.coin)
+    def receive(self, sender, coin):
+        self.is_done = coin != self.coin
+        if not self.is_done:
+            self.start()
+def done(a, b):
+    return a.is_done and b.is_done
+def model():
+    {body}
+    return Network({{"a": Peer("b"), "b": Peer("a")}}, eventually_always=[done])
+"""
+
+
+@pytest.mark.parametrize(
+    ("top", "body", "expected"),
+    [
+        ("random.seed(42)", "", [DRAW]),
+        ("", "random.seed(2**40)", [DRAW]),
+        ("random.seed(os.urandom(8))", "", []),
+        ("", "", []),
+    ],
+)
+def test_processes_that_share_a_seed_may_never_break_a_tie(tmp_path, top, body, expected):
+    (tmp_path / "tie.py").write_text(TIE.format(top=top, body=body))
+    assert doubts(roamcheck.check(tmp_path / "tie.py")) == expected

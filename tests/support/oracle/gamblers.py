@@ -101,8 +101,8 @@ class Rules:
         phases = [phase, *range(PHASES)]
         if "constraint" in self.features and event[0] != "start":
             phases.append(PRUNED)
-        is_silent = (
-            "quiet" in self.features or ("synchronous" in self.features and event[0] == "receive")
+        is_silent = "quiet" in self.features or (
+            "synchronous" in self.features and event[0] == "receive"
         )
         messages = [((to, message),) for to in self.peers for message in "xy"]
         sends = () if is_silent else self.pick([()] * len(messages) + messages, key, "sends")

@@ -259,6 +259,22 @@ def test_a_search_can_be_repeated_after_a_late_rebuild(monkeypatch):
     assert len(reachable(first)) == check(stamp, reduce=False).stats.states
 
 
+class Postmark(Node):
+    def receive(self, sender, message):
+        self.send("b", time.monotonic())
+
+
+class Notepad(Node):
+    def receive(self, sender, message):
+        self.stamp = message
+
+
+def test_a_reading_that_decides_nothing_has_a_value():
+    nodes = {"a": Postmark(), "b": Notepad()}
+    network = Network(nodes, moves=[Inject("a", "go")], latency=1, terminates=True)
+    assert start(network).step("tell(a, go)").settle().nodes["b"].stamp > 0
+
+
 class Notebook(Node):
     def __init__(self):
         self.seen = {}

@@ -16,10 +16,14 @@ RULES = {  # a pattern, and the only files that may contain it
     "folder": (r'"programs["/.]', {"app/cli/examples.py"}),
     "identity": (r"(is|is not|==|!=) PLAIN_RUNTIME", {"nodes/runtime.py"}),
     "name": (r'[=!]= "Program"', set()),
-    # It is true of programs alone. These two features do need plain handlers; the core does not.
+    # It is true of programs alone. These features do need plain handlers; the core does not.
     "handlers": (
         r"\.why_not_handlers_alone\(",
-        {"checker/hunts/networks/execution/launcher.py", "checker/proofs/acyclic/premises.py"},
+        {
+            "checker/hunts/networks/execution/launcher.py",
+            "checker/proofs/acyclic/premises.py",
+            "model/compiler/strong_fairness.py",
+        },
     ),
 }
 # A flag names one thing that nodes can do. One such as `is_program` would soon stand for many.

@@ -194,4 +194,4 @@ def model():
 )
 def test_processes_that_share_a_seed_may_never_break_a_tie(tmp_path, top, body, expected):
     (tmp_path / "tie.py").write_text(TIE.format(top=top, body=body))
-    assert doubts(roamcheck.check(tmp_path / "tie.py")) == expected
+    assert [each.code for each in roamcheck.check(tmp_path / "tie.py").doubts] == expected

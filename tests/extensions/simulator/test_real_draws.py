@@ -95,7 +95,8 @@ class Reseeding(random.Random):
 
 def at_most(name, limit, eighths):
     def goal(drawer):
-        return drawer.values[name] <= limit
+        # Two eighths may share a limit, and equal properties would be refused.
+        return eighths > 0 and drawer.values[name] <= limit
 
     goal.__name__ = f"{name}_{eighths}"
     return goal

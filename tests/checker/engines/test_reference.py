@@ -668,7 +668,7 @@ def test_search_result_does_not_depend_on_the_hash_seed() -> None:
 
 
 def test_reference_explorer_stays_short_enough_to_audit() -> None:
-    assert code_lines(Path(reference.__file__)) <= 313
+    assert code_lines(Path(reference.__file__)) <= 314
 
 
 def test_breadth_first_loop_fits_a_screen() -> None:

@@ -44,7 +44,7 @@ def test_each_proved_protocol_gets_the_options_that_it_has(file):
     reading = {"priority": "oldest", "acknowledged-links": "on"}
     mine, tree = select_protocols([file, "none"], None, {"flip": True}, "printed", reading)
     assert "flip-True" in mine[0].variant.name
-    assert (mine[1], tree[1]) == ({"acknowledged-links": "on"}, {"priority": "oldest"})
+    assert (mine[1], tree[1]) == (reading, {"priority": "oldest"})
     assert (mine[0].readings.acknowledged_links, tree[0].readings.priority) == ("on", "oldest")
 
 

@@ -183,11 +183,11 @@ def test_a_base_exception_in_a_property_is_a_model_error():
         check(replace(network(""), always=[cancelled]))
 
 
-def test_a_test_outcome_in_a_handler_ends_the_test():
+def test_a_skip_in_a_handler_ends_the_test():
     @dataclass(frozen=True)
-    class TimedOut:
+    class Skipping:
         def receive(self, sender, message):
-            raise pytest.fail.Exception("timeout")
+            pytest.skip("no radio")
 
-    with pytest.raises(pytest.fail.Exception, match="timeout"):
-        check(Network({"a": TimedOut()}, moves=[Inject("a", "go")]))
+    with pytest.raises(pytest.skip.Exception, match="no radio"):
+        check(Network({"a": Skipping()}, moves=[Inject("a", "go")]))

@@ -30,7 +30,15 @@ FILES = {
     "results.d/grid.jsonl": '{"exit_code": 0}\n',
 }
 # The options that name a file or folder which is only read. Every other one counts as an output.
-INPUTS = {"--graph", "--model", "--peers", "--protocol", "--scenarios", "--secret-file"}
+INPUTS = {
+    "--mobility",
+    "--graph",
+    "--model",
+    "--peers",
+    "--protocol",
+    "--scenarios",
+    "--secret-file",
+}
 # What a command needs to get as far as its output folders.
 WORDS = {
     "check": "check two-brokers-subscribe",

@@ -133,7 +133,8 @@ class ClockedScript(Script):
         """Return the steps with their seconds. On a timeline, events come at random times."""
         if self.timeline is None:
             return enumerate(self.script(), 1)
-        rng, steps = self.rng, self.timeline.steps
+        rng = self.rng
+        steps = self.timeline.steps
         events = range(rng.choice(self.workload.events))
         times = sorted(rng.uniform(0, self.timeline.seconds) for _ in events)
         publishers = [p for p in PUBLISHERS if p in self.timeline.clients] or PUBLISHERS

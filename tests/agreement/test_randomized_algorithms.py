@@ -296,3 +296,14 @@ class TieBreaker(Retrier):
 def test_only_unseeded_generators_are_sure_to_break_a_tie(seed, exit_code):
     node = TieBreaker([random.Random(seed), random.Random(seed)])
     assert check(Network({"node": node}, eventually_always=[succeeds])).exit_code == exit_code
+
+
+class Copier(TieBreaker):
+    def __init__(self):
+        generator = random.Random()
+        super().__init__([generator, copy.deepcopy(generator)])
+
+
+def test_a_generator_that_was_copied_in_an_earlier_step_may_never_break_a_tie():
+    result = check(Network({"node": Copier()}, eventually_always=[succeeds]))
+    assert [each.code for each in result.doubts] == ["unexplored-random"]

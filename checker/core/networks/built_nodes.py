@@ -38,7 +38,8 @@ def built_with_warnings(
 ) -> tuple[Network, list[CodedWarning]]:
     """Return `build(params)`, and a warning if another process may build another network."""
     unchanged = copied(dict(params))  # the function may change its arguments
-    first, numpy_before = Reads(), numpy_state()
+    numpy_before = numpy_state()
+    first = Reads()
     network = first.run(partial(build, params))
     found = [(cause, place) for cause, place in first.found if cause not in network.harmless]
     draws = [(cause, place) for cause, place in found if cause != SET_ORDER]

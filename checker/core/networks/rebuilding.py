@@ -48,7 +48,9 @@ class Rerun(Reads):
 
     def __init__(self, first: Reads, number: int, varies_order: bool) -> None:
         super().__init__()
-        self.first, self.number, self.varies_order = first, number, varies_order
+        self.first = first
+        self.number = number
+        self.varies_order = varies_order
         self.redrawn: set[Random] = set()
         self.rng = Random(number)
         self.discarded: set[str] = set()  # the files that the function believes it has written

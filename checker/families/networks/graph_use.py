@@ -100,7 +100,8 @@ def param_warnings(hunt: NetworkHunt, samples: Sequence[NetworkSystem]) -> tuple
 
     For example, in `graph = graph or line(size)`, `size` has no effect once a graph is given.
     """
-    samples, rng = [*samples], Random(0)
+    samples = [*samples]
+    rng = Random(0)
     # The function may draw, or meet a tie, on some graphs only. A hunt's runs do not watch it.
     for _ in range(WATCHED_GRAPHS if hunt.takes_graph else 0):
         with suppress(RoamcheckError), output_hidden():

@@ -1,0 +1,74 @@
+"""Decide whether a search may model acknowledged links as FIFO queues.
+
+Frames and ACKs multiply a scenario's states by a hundred or more. `proofs/unbounded/lossy_link.py`
+proves that the link layer is a FIFO queue under any number of losses, so what holds on queues holds
+on frames. That proof is about one version of the layer's code, and about links that start empty.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from hashlib import sha256
+from inspect import getsource
+from types import ModuleType
+
+from roamcheck.spec.pubsub import BrokerNode, Party
+from roamcheck.spec.repaired import frames
+from roamcheck.spec.state import Line
+
+from .config import ScenarioConfig
+from .coverage.substitution import assignment_problem
+
+# The `layer_digest` of the proved code. After editing the layer, renew it once `prove` passes.
+PROVED_LAYER = "65a045198327cfc2"
+FRAME_FUNCTIONS = ("send", "receive", "apply_ack")
+
+
+def why_not_queues(
+    config: ScenarioConfig,
+    mutant: str | None = None,
+    algorithms: Mapping[str, ModuleType] | None = None,
+) -> str | None:
+    """Return why the frames must be searched, or None if `config.as_queues` may be set.
+
+    `algorithms` are instrumented copies of the protocol's modules.
+    """
+    readings = config.readings
+    if readings.acknowledged_links == "off":
+        return "the links are not acknowledged"
+    if readings.custody == "on":
+        return "custody changes what a link hands back"
+    if config.scenario.overlay is not None:
+        return "heartbeats may close a link with frames in flight"
+    if readings.losses_left != "spent":
+        return "the reading losses-left counts the losses"
+    if config.start:
+        return "a given first state may hold any frames"
+    if mutant or readings.removed:
+        return "a mutant may change the link layer"
+    if config.variant is not None:
+        return "a variant may use the link layer"
+    if assignment_problem() or layer_digest() != PROVED_LAYER or has_other_frames(algorithms or {}):
+        return "the code differs from the code that was proved"
+    return None
+
+
+def layer_digest() -> str | None:
+    """Return a hash of the source of the link layer as it runs now, or None if it has no source."""
+    functions = [getattr(frames, name) for name in FRAME_FUNCTIONS]
+    functions += [Line.frames, Party.answer, Party.receive, Party.timeout, BrokerNode.link_down]
+    try:
+        # Ask for the source of the code, since that of a function skips its wrappers.
+        sources = [getsource(frames), *(getsource(each.__code__) for each in functions)]
+    except AttributeError, OSError:
+        return None
+    return sha256("".join(sources).encode()).hexdigest()[:16]
+
+
+def has_other_frames(algorithms: Mapping[str, ModuleType]) -> bool:
+    """Return whether `algorithms` has a copy of `frames.py` whose code differs."""
+    copy = algorithms.get("frames", frames)
+    return any(
+        getattr(getattr(copy, name), "__code__", None) != getattr(frames, name).__code__
+        for name in FRAME_FUNCTIONS
+    )

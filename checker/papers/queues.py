@@ -12,16 +12,19 @@ from hashlib import sha256
 from inspect import getsource
 from types import ModuleType
 
+from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.pubsub import BrokerNode, Party
 from roamcheck.spec.repaired import frames
 from roamcheck.spec.state import Line
 
 from .config import ScenarioConfig
 from .coverage.substitution import assignment_problem
+lazy from .variants.variant import Variant
 
 # The `layer_digest` of the proved code. After editing the layer, renew it once `prove` passes.
 PROVED_LAYER = "65a045198327cfc2"
 FRAME_FUNCTIONS = ("send", "receive", "apply_ack")
+LINE_METHODS = ("line", "with_line", "all_lines", "with_lines", "unreceived_by")
 
 
 def why_not_queues(
@@ -46,11 +49,19 @@ def why_not_queues(
         return "a given first state may hold any frames"
     if mutant or readings.removed:
         return "a mutant may change the link layer"
-    if config.variant is not None:
-        return "a variant may use the link layer"
+    # A variant's other uses of the layer are observed while it runs (`model/papers/sealed.py`).
+    if config.variant is not None and replaces_layer(config.variant):
+        return "the variant replaces a function of the link layer"
     if assignment_problem() or layer_digest() != PROVED_LAYER or has_other_frames(algorithms or {}):
         return "the code differs from the code that was proved"
     return None
+
+
+def replaces_layer(variant: Variant) -> bool:
+    """Return whether a variant has its own version of a function that only frames would call."""
+    own, base = variant.definition.broker, KNOWN_PROTOCOLS[variant.base].broker
+    overrides = any(getattr(own, name) is not getattr(base, name) for name in LINE_METHODS)
+    return overrides or any(module == "frames" for module, _ in variant.replacements)
 
 
 def layer_digest() -> str | None:

@@ -1,0 +1,179 @@
+"""Links as queues have the states of links with frames, unless a variant uses the link layer."""
+
+from collections import defaultdict
+from contextlib import suppress
+from dataclasses import asdict, dataclass, fields, replace
+from operator import attrgetter
+from pathlib import Path
+from random import Random
+
+import pytest
+
+import roamcheck
+from roamcheck import Timer, variant
+from roamcheck.checker.engines.memoized.engine import MemoizedSearch
+from roamcheck.checker.papers.loading import scenario_from_dict
+from roamcheck.checker.papers.queues import why_not_queues
+from roamcheck.model.papers.sealed import LinkLayerUsed
+from roamcheck.spec.messages import Ack, Pub
+from roamcheck.spec.repaired import frames
+from roamcheck.spec.repaired import mftr_alg1_turns as turns
+from roamcheck.spec.repaired.state import ArrowBroker
+from roamcheck.spec.rules import Reaction
+from roamcheck.spec.state import FRESH, Broker, Send, Subscriber
+from support.timed_variants import BASE, ROAM
+
+EXAMPLES = Path(__file__).parents[2] / "examples" / "variants"
+LAYER = {"lines", "link_ends", "link_end", "handed_in"}
+MAX_STATES = 30_000
+
+
+def echo(i, z, rules):
+    """Send an event over the failed link and to each subscriber, before the returned events."""
+    sends = tuple(Send(to, Pub("e1")) for to in (z, *i.subscribers))
+    return Reaction(turns.on_link_down(i, z, rules), sends)
+
+
+PROTOCOLS = [BASE, "mft-pubsub", variant(BASE, on_link_down=echo)]
+PROTOCOLS += [str(EXAMPLES / f"{name}.py") for name in ("resend", "expiry", "prefetch", "repair")]
+
+
+def both_systems(data, protocol):
+    reading = {"acknowledged-links": "on"}
+    system = roamcheck.load(scenario_from_dict(data), protocol=protocol, reading=reading)
+    return system, replace(system, config=replace(system.config, as_queues=True))
+
+
+def seeded_scenario(seed):
+    random = Random(seed)
+    move = random.choice(["client-moves", "link-failures", "crashes", "volatile-crashes"])
+    return ROAM | {
+        "free": {"publish": 1, move: 1, "losses": 1, "repeats": random.choice([0, 0, 1])},
+        "assume": {
+            "radio": random.choice(["silent", "detected"]),
+            "notice": random.choice(["together", "apart"]),
+            "bounce": random.choice(["atomic", "later"]),
+            "client-links": random.choice(["queued", "instant"]),
+            "in-flight": random.choice(["returned", "doubtful", "lost"]),
+        },
+    }
+
+
+def observations(system):
+    """Return all states without the link layer, each with the numbers of losses left in it."""
+    model, layout = system.builder().compiled
+    search = MemoizedSearch(replace(model, properties=()), MAX_STATES, None, False)
+    assert search.explore(None).complete
+
+    def pending(slots, u, v):
+        if system.config.as_queues:
+            return slots[u, v]
+        near = slots[u].line(v) if u in layout.broker else slots[u].link_end
+        far = slots[v].line(u) if v in layout.broker else slots[v].link_end
+        return near.unacknowledged[far.expected - near.first :]
+
+    def peers(n):
+        if isinstance(n, Broker):
+            return (*n.neighbours, *n.subscribers, *n.publishers)
+        return (n.broker,) if n.attached else ()
+
+    found = defaultdict(set)
+    for row in search.states:
+        slots = dict(zip(layout.names, search.state(row), strict=True))
+        nodes = [slots[name] for name in layout.nodes]
+        links = [(n.me, z) for n in nodes for z in peers(n) if n.me in peers(slots[z])]
+        left = dict(slots["left",].left)
+        seen = (
+            slots["ground",],
+            *(getattr(n, f.name) for n in nodes for f in fields(n) if f.name not in LAYER),
+            *(item for item in slots.items() if item[0][0] in ("back", "fallen") and item[1]),
+            *((c, queue) for c in links if c in slots and (queue := pending(slots, *c))),
+            *(item for item in left.items() if item[0] not in ("losses", "repeats")),
+        )
+        found[seen].add(left.get("losses", 0))
+    return found
+
+
+@pytest.mark.parametrize("seed", range(28))
+def test_queues_have_the_states_of_frames(seed):
+    systems = both_systems(seeded_scenario(seed), PROTOCOLS[seed % len(PROTOCOLS)])
+    assert why_not_queues(systems[0].config) is None
+    on_frames, on_queues = map(observations, systems)
+    assert any(0 in losses for losses in on_frames.values())
+    assert not on_frames.keys() - on_queues.keys()
+    # On queues, no ACK holds back a timer that awaits a reply.
+    if not systems[0].config.definition.retransmits:
+        assert not on_queues.keys() - on_frames.keys()
+
+
+def quietly(use):
+    """Return a variant whose handler calls `use` on the broker, and hides any error."""
+
+    def on_link_down(i, z, rules):
+        with suppress(Exception):
+            use(i)
+        return turns.on_link_down(i, z, rules)
+
+    return variant(BASE, on_link_down=on_link_down)
+
+
+def matches(i):
+    match i:
+        case ArrowBroker(lines=[]):
+            return True
+
+
+@dataclass(frozen=True)
+class Peeking(ArrowBroker):
+    def queue(self, s):
+        return () if self.lines else super().queue(s)
+
+
+@dataclass(frozen=True)
+class Forgetful(ArrowBroker):
+    def unlinked(self, z):
+        return replace(super().unlinked(z), lines=self.lines)
+
+
+@dataclass(frozen=True)
+class Deaf(ArrowBroker):
+    def with_line(self, z, line):
+        return self
+
+
+def is_acknowledged(s: Subscriber):
+    return s.link_end == FRESH
+
+
+def is_calm(net):
+    return len(net.in_flight) < 9
+
+
+def reacting(react):
+    return variant(BASE, on_link_down=lambda i, z, rules: react(turns.on_link_down(i, z, rules)))
+
+
+READS = [repr, asdict, matches, attrgetter("lines.count"), lambda i: {i}, lambda i: i.line("b1")]
+READS += [lambda i: i == replace(i, lines=()), lambda i: len(getattr(i, "li" + "nes"))]
+USERS = [
+    *map(quietly, READS),
+    reacting(lambda i: replace(i, lines=())),
+    reacting(lambda i: replace(i, neighbours=())),
+    reacting(lambda i: Reaction(i, tuple(Send(b, Ack(9)) for b in i.neighbours))),
+    variant(BASE, broker=Peeking),
+    variant(BASE, broker=Forgetful),
+    variant(BASE, always=[is_acknowledged]),
+    variant(BASE, always=[is_calm]),
+    variant(BASE, timers={"t": Timer(lambda i: [z for z, _ in i.lines], lambda *_: None)}),
+]
+
+
+@pytest.mark.parametrize("protocol", USERS)
+def test_a_use_of_the_link_layer_is_observed(protocol):
+    with pytest.raises(LinkLayerUsed):
+        roamcheck.check(both_systems(ROAM, protocol)[1])
+
+
+def test_a_replaced_function_of_the_link_layer_needs_frames():
+    for protocol in variant(BASE, broker=Deaf), variant(BASE, {frames.apply_ack: lambda x, _: x}):
+        assert "link layer" in why_not_queues(both_systems(ROAM, protocol)[0].config)

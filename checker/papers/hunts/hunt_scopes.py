@@ -73,7 +73,8 @@ def run_hunt(system: HuntSystem, **options: Any) -> HuntResult:
     parts["warnings"] = tuple(dict.fromkeys((*result.warnings, *caveats(closed))))
     parts["warning_traces"] = {**result.warning_traces, **growth_traces(results)}
     parts["disagreements"] = disagreements
-    if system.hunt.limits_losses and loses_messages(system.hunt):
+    has_queues = any(each.has_queues for each in results)  # each scope then states its own losses
+    if system.hunt.limits_losses and loses_messages(system.hunt) and not has_queues:
         parts["notes"] = (*result.notes, "the scopes lose no messages, since --losses is given")
     return with_expiring(ResultOfScopes(**parts, scopes=results), ladder.scope_search)
 

@@ -8,7 +8,9 @@ import roamcheck as api
 from roamcheck import variant
 from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunt_scopes import scopes_within
+from roamcheck.checker.papers.normal.form import Reduction
 from roamcheck.spec.algorithms import clients
+from roamcheck.spec.repaired.mftr_alg2_events import on_pub_of_publisher
 from support import commands
 
 REPAIR = "mft-pubsub-r"
@@ -58,8 +60,9 @@ def test_an_idle_state_allows_losses_again(bound):
     ("option", "losses", "assumed", "bound"),
     [
         ("--radio=silent", None, "any number of messages,", "any number of losses"),
-        ("--radio=detected:2", 2, "at most 2 messages between two idle", "2 lost messages between"),
-        ("--losses=1", 1, "at most 1 message between two idle", "1 lost message between"),
+        ("--losses=1", None, "any number of messages,", "any number of losses"),
+        ("--radio=detected:2 --no-reduction", 2, "at most 2 messages between", "2 lost messages"),
+        ("--losses=1 --reading=custody=on", 1, "at most 1 message between", "1 lost message"),
     ],
 )
 def test_a_pass_states_its_bound_on_losses(option, losses, assumed, bound):
@@ -72,6 +75,38 @@ def test_a_pass_states_its_bound_on_losses(option, losses, assumed, bound):
     assert f"1 concurrent move, {bound}" in text
     (scope,) = json.loads(commands.roamcheck(*words.split(), "--json=-").stdout)["scopes"]
     assert (scope["losses"], "lose" in scope["moves_fired"]) == (losses, True)
+
+
+def publishing(change):
+    """Return the repair, in which `change(broker, sends)` gives the sends for a publication."""
+
+    def changed(i, z, m, rules):
+        reaction = on_pub_of_publisher(i, z, m, rules)
+        return reaction._replace(sends=change(i, reaction.sends))
+
+    return variant(REPAIR, replace={on_pub_of_publisher: changed})
+
+
+@pytest.mark.parametrize(
+    ("protocol", "exit_code", "has_queues"),
+    [
+        (REPAIR, 0, True),
+        (publishing(lambda i, sends: () if i.queues else sends), 1, True),
+        (publishing(lambda i, sends: () if i.line("s1").unacknowledged else sends), 1, False),
+    ],
+)
+def test_queues_and_frames_give_equal_verdicts(protocol, exit_code, has_queues):
+    keywords = {"protocol": protocol, "brokers": 1, "kinds": ["client-move"], "events": 2}
+    keywords |= {
+        "reading": {"acknowledged-links": "on"},
+        "radio": "silent:1",
+        "concurrent_moves": 1,
+    }
+    queues, frames = (api.check(reduce=reduce, **keywords) for reduce in (True, False))
+    assert queues.exit_code == frames.exit_code == exit_code
+    assert queues.traces.keys() == frames.traces.keys()
+    assert (Reduction.QUEUES in queues.scopes[0].reductions) == has_queues
+    assert frames.scopes[0].scope.losses == 1
 
 
 def test_the_fixture_takes_a_bound_on_losses(roamcheck):

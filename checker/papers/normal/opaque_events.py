@@ -17,6 +17,8 @@ from dataclasses import fields
 from types import FrameType
 from typing import Any, NoReturn
 
+from roamcheck.model.papers.sealed import Sealed
+
 from .opaque import Opaque, Usage
 from .sites import calling_frame, is_bundled, is_logging, is_searching
 
@@ -201,7 +203,7 @@ def watching_class(kind: type, records: Collection[str], finished: EventName) ->
 
     def read(node: object, name: str) -> Any:
         value = object.__getattribute__(node, name)
-        if name not in records:
+        if name not in records or type(value) is Sealed:  # a sealed value refuses every use itself
             return value
         events = value.events if type(value) in WATCHED else value
         if is_bundled(calling_frame()) or not any(e is finished for e in events or ()):

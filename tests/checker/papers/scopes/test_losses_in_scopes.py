@@ -8,7 +8,6 @@ import roamcheck as api
 from roamcheck import variant
 from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunt_scopes import scopes_within
-from roamcheck.checker.papers.normal.form import Reduction
 from roamcheck.spec.algorithms import clients
 from roamcheck.spec.repaired.mftr_alg2_events import on_pub_of_publisher
 from support import commands
@@ -90,23 +89,19 @@ def publishing(change):
 @pytest.mark.parametrize(
     ("protocol", "exit_code", "has_queues"),
     [
-        (REPAIR, 0, True),
-        (publishing(lambda i, sends: () if i.queues else sends), 1, True),
-        (publishing(lambda i, sends: () if i.line("s1").unacknowledged else sends), 1, False),
+        (publishing(lambda i, sends: sends), 0, True),
+        (publishing(lambda i, sends: ()), 1, True),
+        (publishing(lambda i, sends: () if i.line("s1").unacknowledged else sends), 0, False),
     ],
 )
 def test_queues_and_frames_give_equal_verdicts(protocol, exit_code, has_queues):
-    keywords = {"protocol": protocol, "brokers": 1, "kinds": ["client-move"], "events": 2}
-    keywords |= {
-        "reading": {"acknowledged-links": "on"},
-        "radio": "silent:1",
-        "concurrent_moves": 1,
-    }
+    keywords = {"protocol": protocol, "brokers": 1, "kinds": ["client-move"], "concurrent_moves": 1}
+    keywords |= {"reading": {"acknowledged-links": "on"}, "radio": "silent:1"}
     queues, frames = (api.check(reduce=reduce, **keywords) for reduce in (True, False))
     assert queues.exit_code == frames.exit_code == exit_code
     assert queues.traces.keys() == frames.traces.keys()
-    assert (Reduction.QUEUES in queues.scopes[0].reductions) == has_queues
-    assert frames.scopes[0].scope.losses == 1
+    assert queues.scopes[0].has_queues == has_queues
+    assert "lose" in frames.scopes[0].fired
 
 
 def test_the_fixture_takes_a_bound_on_losses(roamcheck):

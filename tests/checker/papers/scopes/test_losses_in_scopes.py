@@ -91,7 +91,7 @@ def publishing(change):
     [
         (publishing(lambda i, sends: sends), 0, True),
         (publishing(lambda i, sends: ()), 1, True),
-        (publishing(lambda i, sends: () if i.line("s1").unacknowledged else sends), 0, False),
+        (publishing(lambda i, sends: () if i.line("s1").unacknowledged else sends), 1, False),
     ],
 )
 def test_queues_and_frames_give_equal_verdicts(protocol, exit_code, has_queues):

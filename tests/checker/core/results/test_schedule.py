@@ -329,3 +329,65 @@ def test_scenario_trace_is_tried_against_a_variant(tmp_path):
     assert replay(path, steps_only=True).status == "remains"
     repaired = variant("mft-pubsub", replace={alg6_bmig.is_closer: is_closer})
     assert replay(path, protocol=repaired, steps_only=True).status in ("gone", "impossible")
+
+
+class Beating(Node):
+    def __init__(self, beats):
+        self.beats = beats
+        self.total = 0
+
+    def start(self):
+        self.set_timer("beat", 1)
+
+    def timeout(self, name):
+        self.beats -= 1
+        if self.beats:
+            self.set_timer("beat", 1)
+        else:
+            self.total = 2
+
+
+def has_ended(server):
+    return not server.beats
+
+
+def never(server):
+    return False
+
+
+def is_running(server):
+    return server.beats > 0
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"always": [once]},
+        {"sometimes": [has_ended]},
+        {"when_quiescent": [never]},
+        {"eventually_always": [never]},
+        {"leads_to": [(is_running, never)]},
+        {"eventually_always": [has_ended], "converges_within": 30, "latency": 1},
+    ],
+    ids="+".join,
+)
+def test_only_the_failing_path_is_walked(rerun, monkeypatch, options):
+    walks = []
+    path = schedule.Point.path
+    monkeypatch.setattr(schedule.Point, "path", lambda point: walks.append(point) or path(point))
+    network = Network({"server": Beating(40)}, **options)
+    result = rerun(network, network)
+    assert result.status in ("remains", "replays")
+    assert result.trace.length >= 30
+    assert len({*walks}) == 1
+
+
+def test_only_the_failing_path_of_a_scenario_is_walked(tmp_path, monkeypatch):
+    walks = []
+    path = schedule.Point.path
+    monkeypatch.setattr(schedule.Point, "path", lambda point: walks.append(point) or path(point))
+    traces = check("client-then-broker").traces
+    for trace in traces.values():
+        trace.save(tmp_path / "trace.jsonl")
+        assert replay(tmp_path / "trace.jsonl", steps_only=True).status == "remains"
+    assert len({*walks}) == len(traces) > 1

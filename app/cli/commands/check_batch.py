@@ -7,7 +7,7 @@ saves only their traces and each property's shortest.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from contextlib import nullcontext, suppress
+from contextlib import closing, nullcontext, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -30,7 +30,8 @@ from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.model.papers.scenario import Scenario
 from roamcheck.nodes.support.quoting import printable
 
-from .check_target import examine_target, print_target
+from .check_target import print_target
+from .check_workers import CheckWorkers
 lazy from .papers.enumerate import bound_facts, generate_scenarios, larger_hunt, run_enumeration
 
 MAX_LISTED = 20
@@ -58,27 +59,28 @@ class BatchRun:
         names = dict.fromkeys(name for target in targets for name in scenarios_in(target))
         counting = report.counting("scenarios", len(names))
         watching = counting if self.question.is_family else nullcontext(ignore)
-        with watching as tick, suppress(KeyboardInterrupt):
-            for number, name in enumerate(names):
+        workers = CheckWorkers(self.reporter, self.question, names, self.about)
+        with watching as tick, suppress(KeyboardInterrupt), closing(workers):
+            for number, name in enumerate(map(str, workers)):
                 tick(number)
-                code = self.reporter.attempt(name, partial(self.check, name))
+                code = self.reporter.attempt(name, partial(self.check, name, workers))
                 if len(self.batch) == number:
                     self.batch.add_unchecked(name, code)
                     self.reporter.print_part()
                 if self.should_stop(code):
                     break
         self.is_complete = len(self.batch) == len(names)
-        if not self.is_complete and not self.should_stop(self.batch.exit_code):
+        if not self.is_complete and not any(map(self.should_stop, self.batch.codes)):
             self.batch.codes.add(ExitCode.INTERRUPTED)
         return ExitCode.USAGE if self.batch.codes == {ExitCode.USAGE} else self.conclude()
 
     def check_enumeration(self, question: Enumeration) -> ExitCode:
         def check_all() -> int:
-            for scenario in generate_scenarios(question):
-                if self.should_stop(self.check(scenario)):
-                    break
-            else:
-                self.is_complete = len(self.batch) != question.at_most
+            scenarios = generate_scenarios(question)
+            workers = CheckWorkers(self.reporter, self.question, scenarios, self.about)
+            with closing(scenarios), closing(workers):
+                if not any(self.should_stop(self.check(each, workers)) for each in workers):
+                    self.is_complete = len(self.batch) != question.at_most
             return len(self.batch)
 
         self.question = replace(self.question, seconds=None)  # it covers all scenarios together
@@ -101,14 +103,18 @@ class BatchRun:
     def should_stop(self, code: ExitCode) -> bool:
         return code is ExitCode.INTERRUPTED or (self.question.first and code is ExitCode.VIOLATED)
 
-    def check(self, target: str | Scenario) -> ExitCode:
-        check_interrupt()
+    def about(self, target: str | Scenario) -> tuple[Check, str]:
+        """Return the question about one scenario, and the scenario's name."""
         name = target if isinstance(target, str) else target.name
         question = replace(self.question, target=target, params=None)
         if question.is_family and question.audit is None:
             question = replace(question, audit=audit_among_many(Path(name).stem))
-        results = examine_target(self.reporter, question, name, is_quiet=question.is_family)
-        results = [each.gated(replace(each.gate, is_in_batch=True)) for each in results]
+        return question, name
+
+    def check(self, target: str | Scenario, workers: CheckWorkers) -> ExitCode:
+        check_interrupt()
+        question, name = self.about(target)
+        results = [each.gated(replace(each.gate, is_in_batch=True)) for each in workers.examine()]
         result = results[0]
         if self.is_brief:
             paths = self.mention(result, target)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import nullcontext
 from dataclasses import replace
 from functools import partial
@@ -43,11 +44,16 @@ def check_target(reporter: Reporter, question: Check | Deviations) -> ExitCode:
 
 
 def examine_target(
-    reporter: Reporter, question: Check | Deviations, target: str, is_quiet: bool = False
+    reporter: Reporter,
+    question: Check | Deviations,
+    target: str,
+    is_quiet: bool = False,
+    watch: Callable[[object], None] | None = None,
 ) -> list[Result]:
     """Return the result in each world that is asked for. The first sets the exit code.
 
-    With `is_quiet`, neither progress nor early violations are shown.
+    With `is_quiet`, neither progress nor early violations are shown. `watch` is also called with
+    the progress.
     """
     limits = question.limits()
     if isinstance(question, Check) and question.cost:
@@ -65,7 +71,7 @@ def examine_target(
                 raise
             report.warn(f"warning: {target}: in the {world} world, {reached}")
             break
-        watching = nullcontext() if is_quiet else report.progress(system.name)
+        watching = nullcontext(watch) if is_quiet else report.progress(system.name, watch)
         with reporter.model_output(), watching as progress:
             on_found = None if results or is_quiet else announce  # only in the first world
             results.append(question.examine(system, limit, progress, on_found))

@@ -1,12 +1,19 @@
 """`check` of several scenarios: named, in a folder or enumerated."""
 
 import json
+import os
+import re
+import shutil
+import signal
 from pathlib import Path
 
 import pytest
 
+from roamcheck.app.cli.commands import check_workers
+from roamcheck.checker.support import forks
 from support.commands import roamcheck
 
+VARIANT = Path(__file__).parents[4] / "examples/variants/announce.py"
 # Where the subscriber leaves before the event is published, nothing is owed.
 LEAVING = "--enumerate --brokers 2 --moves 1 --kinds unsubscribe"
 MIGRATING = "--enumerate --moves 2 --kinds migrate --unordered --at-most 4"
@@ -84,3 +91,68 @@ def test_first_stops_at_the_first_failing_scenario():
     done = run(f"check {MIGRATING} --first")
     assert done.returncode == 1
     assert "in 1 of the first 2 scenarios" in done.stdout
+
+
+@pytest.fixture
+def from_workers(monkeypatch):
+    """A list that tells for each scenario whether its results came from a worker."""
+    answers = []
+    original = check_workers.CheckWorkers.from_worker
+
+    def spy(*arguments):
+        results = original(*arguments)
+        answers.append(bool(results))
+        return results
+
+    monkeypatch.setattr(check_workers.CheckWorkers, "from_worker", spy)
+    monkeypatch.setattr(forks, "unasked_workers", lambda: 2)
+    run(f"scenarios {MIGRATING} --out moves")
+    return answers
+
+
+def everything(line):
+    """Return the exit code, text, JSON and traces of a check, without durations and `--workers`."""
+    shutil.rmtree("roamcheck-traces", ignore_errors=True)
+    done = run(f"check {line} --json out.jsonl")
+    text = done.stdout + done.stderr + Path("out.jsonl").read_text()
+    traces = {file.name: file.read_text() for file in Path("roamcheck-traces").glob("*.jsonl")}
+    return done.returncode, re.sub(r'"seconds": [\d.]+| --workers \d', "", text), traces
+
+
+@pytest.mark.parametrize(
+    ("line", "code"), [(MIGRATING, 1), ("moves --first", 2), (f"moves --protocol {VARIANT}", 2)]
+)
+def test_workers_change_no_output(from_workers, line, code):
+    Path("moves/a.toml").write_text("[network")
+    alone = everything(f"{line} --workers 1")
+    assert (alone[0], from_workers) == (code, [])
+    assert everything(f"{line} --workers 2") == alone
+    assert {*from_workers[1:]} == {True}
+
+
+@pytest.mark.parametrize(("seconds", "answers"), [(1000, []), (0, [True] * 4)])
+def test_only_a_long_batch_forks_unasked(from_workers, monkeypatch, seconds, answers):
+    monkeypatch.setattr(check_workers, "SECONDS_ALONE", seconds)
+    assert (run("check moves").returncode, from_workers) == (1, answers)
+
+
+def test_a_check_outlives_workers_that_lack_memory(from_workers, monkeypatch):
+    monkeypatch.setattr(check_workers, "available", lambda: -(1 << 30))
+    assert everything("moves --workers 2") == everything("moves --workers 1")
+    assert from_workers == [False]
+
+
+def test_an_interrupt_ends_the_workers(from_workers, monkeypatch):
+    workers = []
+
+    def interrupt(calls, timeout):
+        workers.extend(fork.pid for fork in calls.owners)
+        if workers:
+            signal.raise_signal(signal.SIGINT)
+        return []
+
+    monkeypatch.setattr(forks.PendingCalls, "ended", interrupt)
+    assert (run("check moves --workers 2").returncode, len(workers)) == (130, 2)
+    for pid in workers:
+        with pytest.raises(ChildProcessError):
+            os.waitpid(pid, os.WNOHANG)

@@ -164,6 +164,13 @@ CASES: dict[str, Case | Sampling] = {
         exit_code=1,
         max_reduced_states=339_458,
     ),
+    "radio-loss": Case(
+        "benchmarks/models/two-moves.toml",
+        "",
+        489_544,
+        options="--protocol mft-pubsub-r --reading acknowledged-links=on --radio silent:1",
+        max_reduced_states=3_513,
+    ),
     "counters": Case(
         "benchmarks/models/babel.py", "", 181_363, options="--nodes 3 --concurrent-moves 2"
     ),

@@ -8,10 +8,14 @@ on frames. That proof is about one version of the layer's code, and about links 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import cache
 from hashlib import sha256
 from inspect import getsource
-from types import ModuleType
+from types import CodeType, ModuleType
+from typing import Any
 
+from roamcheck.nodes.analysis.bytecode import nested_code
+from roamcheck.spec import pubsub, state
 from roamcheck.spec.protocols import KNOWN_PROTOCOLS
 from roamcheck.spec.pubsub import BrokerNode, Party
 from roamcheck.spec.repaired import frames
@@ -65,15 +69,27 @@ def replaces_layer(variant: Variant) -> bool:
 
 
 def layer_digest() -> str | None:
-    """Return a hash of the source of the link layer as it runs now, or None if it has no source."""
+    """Return a hash of the source of the link layer as it runs now, or None if it is patched."""
     functions = [getattr(frames, name) for name in FRAME_FUNCTIONS]
     functions += [Line.frames, Party.answer, Party.receive, Party.timeout, BrokerNode.link_down]
+    codes = [getattr(each, "__code__", None) for each in functions]
+    return source_digest(*codes) if all(codes) else None
+
+
+@cache
+def source_digest(*codes: CodeType) -> str | None:
+    """Return a hash of `frames.py` and the source of `codes`, or None if any is patched in."""
     try:
-        # Ask for the source of the code, since that of a function skips its wrappers.
-        sources = [getsource(frames), *(getsource(each.__code__) for each in functions)]
-    except AttributeError, OSError:
+        # Patched code may name the original file, so compare it with what that file compiles to.
+        loaders: list[Any] = [
+            module.__spec__ and module.__spec__.loader for module in (frames, pubsub, state)
+        ]
+        compiled = {code for each in loaders for code in nested_code(each.get_code(None))}
+        sources = [getsource(frames), *map(getsource, codes)]
+    except AttributeError, OSError:  # an installation without sources
         return None
-    return sha256("".join(sources).encode()).hexdigest()[:16]
+    digest = sha256("".join(sources).encode()).hexdigest()[:16]
+    return digest if compiled.issuperset(codes) else None
 
 
 def has_other_frames(algorithms: Mapping[str, ModuleType]) -> bool:

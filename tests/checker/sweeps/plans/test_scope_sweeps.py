@@ -72,6 +72,7 @@ def test_each_row_is_the_check_of_its_scope():
 
 def test_each_radio_has_its_own_bound_on_losses():
     sweep = "sweep --brokers=1 --concurrent-moves=1 --kinds=subscribe --out=out --master=none"
+    sweep += " --reading=custody=on"  # otherwise the queues would cover any number of losses
     radios = [f"--radio=silent{bound}" for bound in (":1", ":3", "")]
     code, record = as_json(*sweep.split(), REPAIR, "--reading=acknowledged-links=on", *radios)
     assert (code, [row["losses"] for row in record["scopes"]]) == (0, [1, 3, None])

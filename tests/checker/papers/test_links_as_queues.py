@@ -12,7 +12,7 @@ from roamcheck.checker.papers.coverage.conditions import ConditionCoverage
 from roamcheck.checker.verdicts.verdict import QUEUES
 from roamcheck.spec.repaired import frames
 
-ACKED = {"reading": {"acknowledged-links": "on"}, "protocol": "mft-pubsub-r"}
+ACKED = {"reading": {"acknowledged-links": "on"}, "protocol": "mft-pubsub-r", "losses": 1}
 ANY_NUMBER = "loses any number of messages"
 
 

@@ -28,7 +28,7 @@ COLUMNS = (
     *("number", "network", "label", "scenario", "outcome", "exit_code"),
     *("warnings", "warning_codes", "warning_subjects", "gate_facts", "passes_strict"),
     *("seed", "place", "protocol", "loss", "keyed_loss", "reading_values", *SETTINGS),
-    *("fault_model", "complete", "bounded", "states", "verdicts"),
+    *("fault_model", "complete", "bounded", "reductions", "states", "verdicts"),
 )
 # Random searches that agree in these columns are judged only once.
 SEARCH_KEYS = ("number", "outcome", "exit_code", "gate_facts", "warnings", "warning_codes")

@@ -127,15 +127,22 @@ def check_sealed(check: Callable[..., Any], values: tuple[Any, ...]) -> Any:
         return check(tuple(seal.sealed(v) if isinstance(v, Broker) else v for v in values))
 
 
-def react_sealed(node: Party[Any], event: str, arguments: tuple[Any, ...]) -> Any:
+def react_sealed(node: Party[Any], event: str, arguments: tuple[Any, ...], may_crash: bool) -> Any:
     """Return the result of a node's handler `event`. Raises LinkLayerUsed."""
     with Seal() as seal:
         result = getattr(node.with_own(seal.sealed(node.own)), event)(*arguments)
         after, sends = result if type(result) is tuple else (result, ())
         if not isinstance(after, Party):  # the node defers the event
             return result
-        if any(isinstance(send, tuple) and isinstance(send[1], LINK_LAYER) for send in sends):
-            seal.refuse("sends a frame or an ACK")
+        for to, message in (send for send in sends if isinstance(send, tuple)):
+            if isinstance(message, LINK_LAYER):
+                seal.refuse("sends a frame or an ACK")
+            if to in node.family.publishers:
+                seal.refuse("sends to a publisher, which has a channel only for ACKs")
+            # In a crash that link fails too, and its frames would return in another order.
+            is_rerouted = event == "link_down" and node.family.protocol.carries_event(message)
+            if is_rerouted and may_crash and after.linked(to):
+                seal.refuse("sends an event in on_link_down, and its broker may crash")
         is_broker = isinstance(node.own, Broker)
         # A link has frames only while its node lists it, and starts again if its line is dropped.
         opened = {arguments[0]} if event in ("link_up", "opened") else set()

@@ -15,10 +15,11 @@ from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.papers.loading import scenario_from_dict
 from roamcheck.checker.papers.queues import why_not_queues
 from roamcheck.model.papers.sealed import LinkLayerUsed
-from roamcheck.spec.messages import Ack, Pub
+from roamcheck.spec.messages import Ack, PubFor
 from roamcheck.spec.repaired import frames
 from roamcheck.spec.repaired import mftr_alg1_turns as turns
 from roamcheck.spec.repaired.state import ArrowBroker
+from roamcheck.spec.rest import REST_FIELDS
 from roamcheck.spec.rules import Reaction
 from roamcheck.spec.state import FRESH, Broker, Send, Subscriber
 from support.timed_variants import BASE, ROAM
@@ -29,8 +30,8 @@ MAX_STATES = 30_000
 
 
 def echo(i, z, rules):
-    """Send an event over the failed link and to each subscriber, before the returned events."""
-    sends = tuple(Send(to, Pub("e1")) for to in (z, *i.subscribers))
+    """Send an event over a failed link to a broker, before the events that it returns."""
+    sends = (Send(z, PubFor("e2", ("s1",))),) if z.startswith("b") else ()
     return Reaction(turns.on_link_down(i, z, rules), sends)
 
 
@@ -39,16 +40,19 @@ PROTOCOLS += [str(EXAMPLES / f"{name}.py") for name in ("resend", "expiry", "pre
 
 
 def both_systems(data, protocol):
-    reading = {"acknowledged-links": "on"}
-    system = roamcheck.load(scenario_from_dict(data), protocol=protocol, reading=reading)
+    options = {"reading": {"acknowledged-links": "on"}, "repeats": data["free"].get("repeats")}
+    system = roamcheck.load(scenario_from_dict(data), protocol=protocol, **options)
     return system, replace(system, config=replace(system.config, as_queues=True))
 
 
 def seeded_scenario(seed):
     random = Random(seed)
-    move = random.choice(["client-moves", "link-failures", "crashes", "volatile-crashes"])
+    move = ("client-moves", "link-failures", "crashes", "volatile-crashes", "unsubscribe")[seed % 5]
+    repeats = 0 if move == "client-moves" else random.choice([0, 1])  # both would be too slow
     return ROAM | {
-        "free": {"publish": 1, move: 1, "losses": 1, "repeats": random.choice([0, 0, 1])},
+        "events": dict.fromkeys(("e1", "e2"), ROAM["events"]["e1"]),
+        "moves": [{"id": "news", "do": "publish", "event": "e1"}],
+        "free": {move: 1, "losses": 1, "repeats": repeats},
         "assume": {
             "radio": random.choice(["silent", "detected"]),
             "notice": random.choice(["together", "apart"]),
@@ -77,6 +81,8 @@ def observations(system):
             return (*n.neighbours, *n.subscribers, *n.publishers)
         return (n.broker,) if n.attached else ()
 
+    # Queues may record more rests, which matters only to a variant's own properties.
+    hidden = LAYER if layout.protocol.properties else {*LAYER, *REST_FIELDS}
     found = defaultdict(set)
     for row in search.states:
         slots = dict(zip(layout.names, search.state(row), strict=True))
@@ -85,7 +91,8 @@ def observations(system):
         left = dict(slots["left",].left)
         seen = (
             slots["ground",],
-            *(getattr(n, f.name) for n in nodes for f in fields(n) if f.name not in LAYER),
+            slots["left",].fired,
+            *(getattr(n, f.name) for n in nodes for f in fields(n) if f.name not in hidden),
             *(item for item in slots.items() if item[0][0] in ("back", "fallen") and item[1]),
             *((c, queue) for c in links if c in slots and (queue := pending(slots, *c))),
             *(item for item in left.items() if item[0] not in ("losses", "repeats")),
@@ -94,15 +101,27 @@ def observations(system):
     return found
 
 
-@pytest.mark.parametrize("seed", range(28))
-def test_queues_have_the_states_of_frames(seed):
-    systems = both_systems(seeded_scenario(seed), PROTOCOLS[seed % len(PROTOCOLS)])
+CASES = [(seeded_scenario(seed), PROTOCOLS[seed % len(PROTOCOLS)]) for seed in range(35)]
+# A crash fails two links at once; and a move overtakes the last ACK before a rest.
+STAR = {"network": {"leaders": ["b1"], "links": [["b1", "b2"], ["b1", "b3"]]}}
+INSTANT = {"assume": {"world": "ideal", "client-links": "instant", "radio": "silent"}}
+CASES += [(CASES[2][0] | STAR | INSTANT, PROTOCOLS[2]), (CASES[4][0] | INSTANT, PROTOCOLS[6])]
+# A timer that awaits a reply fires early.
+ALONE = {"network": {"leaders": ["b1"], "brokers": ["b1"]}}
+ALONE |= {"subscribers": {"s1": {"at": "b1", "filters": ["f"]}}}
+CASES += [(CASES[10][0] | ALONE | {"free": CASES[10][0]["free"] | {"repeats": 1}}, PROTOCOLS[3])]
+
+
+@pytest.mark.parametrize(("data", "protocol"), CASES, ids=range(len(CASES)))
+def test_queues_have_the_states_of_frames(data, protocol):
+    systems = both_systems(data, protocol)
     assert why_not_queues(systems[0].config) is None
     on_frames, on_queues = map(observations, systems)
     assert any(0 in losses for losses in on_frames.values())
     assert not on_frames.keys() - on_queues.keys()
-    # On queues, no ACK holds back a timer that awaits a reply.
-    if not systems[0].config.definition.retransmits:
+    # On queues, no ACK holds back a timer that awaits a reply, and any rest may go unrecorded.
+    definition = systems[0].config.definition
+    if not (definition.retransmits or definition.properties):
         assert not on_queues.keys() - on_frames.keys()
 
 
@@ -160,6 +179,8 @@ USERS = [
     reacting(lambda i: replace(i, lines=())),
     reacting(lambda i: replace(i, neighbours=())),
     reacting(lambda i: Reaction(i, tuple(Send(b, Ack(9)) for b in i.neighbours))),
+    reacting(lambda i: Reaction(i, (Send("p1", PubFor("e1", ())),))),
+    reacting(lambda i: Reaction(i, tuple(Send(b, PubFor("e1", ())) for b in i.neighbours))),
     variant(BASE, broker=Peeking),
     variant(BASE, broker=Forgetful),
     variant(BASE, always=[is_acknowledged]),
@@ -171,7 +192,7 @@ USERS = [
 @pytest.mark.parametrize("protocol", USERS)
 def test_a_use_of_the_link_layer_is_observed(protocol):
     with pytest.raises(LinkLayerUsed):
-        roamcheck.check(both_systems(ROAM, protocol)[1])
+        roamcheck.check(both_systems(ROAM | {"free": {"publish": 1, "crashes": 1}}, protocol)[1])
 
 
 def test_a_replaced_function_of_the_link_layer_needs_frames():

@@ -124,8 +124,10 @@ class CheckWorkers:
 
     def may_fork(self) -> bool:
         """Return whether workers would help, which takes two cores and two targets."""
-        self.is_alone = self.is_alone or not forks.CAN_FORK or self.worker_count() == 1
-        return not self.is_alone and len(self.tasks) > 1
+        if self.is_alone or len(self.tasks) == 1:  # asked first, since `forks` is slow to import
+            return False
+        self.is_alone = not forks.CAN_FORK or self.worker_count() == 1
+        return not self.is_alone
 
     def from_worker(self, task: Task, show: Callable[[str], None]) -> list[Result]:
         """Return the task's results, or [] if the main process must search its target."""

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cache
+from itertools import groupby
 from typing import Any
 
 import z3
@@ -88,6 +89,22 @@ def decide(obligation: Obligation, seconds: float | None = None) -> z3.CheckSatR
     return z3.unknown
 
 
+def quick_proofs(obligations: Iterable[Obligation]) -> Iterator[tuple[Obligation, bool]]:
+    """Yield each obligation, and whether a solver that shares its premises has proved it.
+
+    Z3 takes longer to read the premises than to prove most goals from them.
+    """
+    for _, same in groupby(obligations, lambda each: [*map(z3.ExprRef.get_id, each.premises)]):
+        group = list(same)
+        solver = z3.SimpleSolver()
+        solver.set(rlimit=RESOURCE_LIMITS[0], ctrl_c=False)
+        solver.add(AXIOM, *group[0].premises)
+        for obligation in group:
+            with solver:
+                solver.add(z3.Not(obligation.goal))
+                yield obligation, len(group) > 1 and solver.check() == z3.unsat
+
+
 def discharge(
     obligations: Iterable[Obligation],
     deadline: float | None = None,
@@ -98,11 +115,11 @@ def discharge(
     `deadline` is a `time.monotonic()` value, and `observe` receives the name of each obligation.
     """
     count = 0
-    for obligation in obligations:
+    for obligation, is_proved in quick_proofs(obligations):
         check_interrupt()
         observe(obligation.name)
         seconds = None if deadline is None else max(deadline - time.monotonic(), 0)
-        answer = decide(obligation, seconds)
+        answer = z3.unsat if is_proved else decide(obligation, seconds)
         if deadline is not None and time.monotonic() > deadline:
             raise Undecided("out of time")
         if answer != z3.unsat:

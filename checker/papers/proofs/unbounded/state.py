@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, fields
+from functools import cached_property
 from itertools import product
 from typing import Any
 
@@ -52,12 +53,11 @@ class Table[Key, Value](dict[Key, Value]):
 def variable(default: object, keys: str = "", ghost: bool = False) -> Any:
     """Declare a variable of the state: a table with one letter for each key, or a single value.
 
-    A ghost records history. No broker or subscriber reads it.
+    A ghost records history. No broker or subscriber reads it. A state gets a table only on first
+    use, since most states use a quarter of their tables.
     """
-    return field(
-        default_factory=lambda: Table(default) if keys else default,
-        metadata={"default": default, "keys": keys, "ghost": ghost},
-    )
+    initial = cached_property(lambda _: Table(default)) if keys else default
+    return field(default=initial, metadata={"default": default, "keys": keys, "ghost": ghost})
 
 
 def names(function: Callable[..., object]) -> list[str]:
@@ -66,7 +66,7 @@ def names(function: Callable[..., object]) -> list[str]:
     return [name for name in code.co_varnames[: code.co_argcount] if name != "s"]
 
 
-@dataclass
+@dataclass(init=False, eq=False)
 class State:
     """What the network holds about one subscriber, one of its filters, f, and one event.
 
@@ -142,6 +142,16 @@ class State:
     gone: bool = variable(False, ghost=True)  # no broker may have f
     owed: bool = variable(False, ghost=True)  # the event must arrive, because of f
 
+    def __init__(self, brokers: Sequence[Node], **values: Any) -> None:
+        vars(self).update(values, brokers=brokers)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, State) and self.changed() == other.changed()
+
+    def changed(self) -> dict[str, Any]:
+        """Return the variables that differ from the initial state's."""
+        return {n: x for n, x in vars(self).items() if n != "brokers" and x != INITIAL[n]}
+
     # ---- loops, which `terms.SymbolicState` replaces with quantifiers ----------------------------
 
     def choices(self, function: Callable[..., object]) -> Iterator[tuple[Any, ...]]:
@@ -184,21 +194,23 @@ class State:
         procedure(self, *arguments)
 
     def copy(self) -> State:
-        values = {
-            name: value.copy() if hasattr(value, "default") else value
+        state = object.__new__(type(self))
+        state.__dict__ = {
+            name: value.copy() if name in TABLES else value
             for name, value in vars(self).items()
+            if name not in TABLES or value
         }
-        return type(self)(**values)
+        return state
 
     def key(self) -> tuple[object, ...]:
         """Return a hashable value that identifies the state."""
-        return tuple(
-            frozenset(value.items()) if isinstance(value, Table) else value
-            for value in (getattr(self, name) for name in VARIABLES)
-        )
+        changed = sorted(self.changed().items())
+        return tuple([(n, frozenset(x.items()) if n in TABLES else x) for n, x in changed])
 
 
 VARIABLES = {declared.name: declared.metadata for declared in fields(State) if declared.metadata}
+TABLES = {name for name, declared in VARIABLES.items() if declared["keys"]}
+INITIAL = {name: {} if name in TABLES else each["default"] for name, each in VARIABLES.items()}
 Condition = Callable[[State], bool]
 
 

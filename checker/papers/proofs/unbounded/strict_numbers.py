@@ -8,7 +8,7 @@ no method.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Hashable, Mapping
 from numbers import Number
 from typing import Any, NoReturn
 
@@ -27,6 +27,8 @@ class StrictOracle(Oracle):
         # A symbol then hashes to 0. So a table finds every key that equals it, provided that the
         # only plain number among the keys is 0.
         self.allows_hash = False
+        self.is_literal = False  # if set, symbols are equal only if they are written alike
+        self.agreed: set[Hashable] = set()  # each path and inputs for which `once` found nothing
         for name, least in minimum.items():
             self.assume_at_most(least, self.symbol(name))
         self._start = self._path
@@ -41,6 +43,26 @@ class StrictOracle(Oracle):
             return super().decide(atom)
         except Undecided as error:
             self.refuse(str(error))
+
+    def once(self, inputs: Hashable, differences: Callable[[], list[str]]) -> list[str]:
+        """Return `differences()`, which must depend only on `inputs`.
+
+        Skip the call if it has already found nothing under this path condition, without branching.
+        """
+        key = path, _ = self._path, inputs
+        if self.literally(self.agreed.__contains__, key):
+            return []
+        if not (found := differences()) and self._path is path:
+            self.literally(self.agreed.add, key)
+        return found
+
+    def literally[T](self, function: Callable[[Hashable], T], key: Hashable) -> T:
+        """Return `function(key)`, in which comparing two symbols does not branch."""
+        self.is_literal = True
+        try:
+            return function(key)
+        finally:
+            self.is_literal = False
 
     def refuse(self, reason: str) -> NoReturn:
         self.refusal = self.refusal or reason
@@ -64,6 +86,12 @@ class StrictInt(SymbolicInt):
     oracle: StrictOracle
 
     __str__ = __repr__ = __format__ = refusing("it turns a number into text")
+
+    def __eq__(self, other: Any) -> Any:
+        if not self.oracle.is_literal:
+            return super().__eq__(other)
+        is_symbol = type(other) is StrictInt
+        return is_symbol and (self.terms, self.constant) == (other.terms, other.constant)
 
     def __hash__(self) -> int:
         if not self.oracle.allows_hash:

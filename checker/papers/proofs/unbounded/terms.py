@@ -236,6 +236,18 @@ class SymbolicState(State):
 
     def run(self, procedure: Callable[..., None], *arguments: object) -> None:
         """Call a procedure, and join its paths: each variable becomes an if-then-else over them."""
+        inputs = [*(_contents(getattr(self, name)) for name in VARIABLES), *map(to_z3, arguments)]
+        key = procedure, _quantifier_depth.get(), *(term.get_id() for term in inputs)
+        if key not in _joined:
+            _joined[key] = inputs, dict(self.join(procedure, *arguments))
+        for name, joined in _joined[key][1].items():
+            if isinstance(variable := getattr(self, name), SymbolicTable):
+                variable.entry = joined
+            else:
+                setattr(self, name, Term(joined))
+
+    def join(self, procedure: Callable[..., None], *arguments: object) -> Iterator[Any]:
+        """Yield the name and the new contents of each variable that the procedure may change."""
 
         def successor() -> State:
             state = self.copy()
@@ -244,16 +256,18 @@ class SymbolicState(State):
 
         cases = list(paths(successor))
         for name in VARIABLES:
-            variable = getattr(self, name)
-            joined = old = _contents(variable)
+            joined = old = _contents(getattr(self, name))
             for path, state in cases:
                 new = _contents(getattr(state, name))
                 if new is not old:
                     joined = z3.If(path, new, joined)
-            if isinstance(variable, SymbolicTable):
-                variable.entry = joined
-            elif joined is not old:
-                setattr(self, name, Term(joined))
+            if joined is not old:
+                yield name, joined
+
+
+# The changes that each call of `SymbolicState.run` has made, since every path of its caller repeats
+# the call. An entry also keeps the call's inputs, or Z3 would give their ids to other terms.
+_joined: dict[tuple[object, ...], tuple[list[z3.ExprRef], dict[str, z3.ExprRef]]] = {}
 
 
 @cache

@@ -46,6 +46,7 @@ def passing_checks(monkeypatch, tmp_path):
     monkeypatch.setattr(transfer, "check_refinement", lambda *_, **__: passed)
     monkeypatch.setattr(transfer, "check_runs", lambda *_: None)
     monkeypatch.setattr(transfer, "check_steps", lambda *_, **__: StepCheck(unfinished=None))
+    monkeypatch.setattr(transfer, "unasked_workers", lambda: 1)
     monkeypatch.setattr(transfer.Transfer, "prove_lemma", lambda *_: 1)
     monkeypatch.setattr(witness, "scenarios_by_size", list)
     monkeypatch.chdir(tmp_path)

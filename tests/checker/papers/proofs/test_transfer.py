@@ -16,6 +16,7 @@ from roamcheck.checker.papers.proofs.unbounded import (
 from roamcheck.checker.papers.proofs.unbounded.obligations import Obligation
 from roamcheck.checker.papers.proofs.unbounded.theorems import RELIABLE, THEOREMS, UNDER_LOSS
 from roamcheck.checker.papers.scenario_files import load_scenario
+from roamcheck.spec.readings import PRINTED
 from roamcheck.spec.repaired import frames
 from roamcheck.spec.repaired.state import ArrowBroker
 from support.commands import roamcheck
@@ -39,6 +40,7 @@ def search_only(monkeypatch):
     few += ("stranger-then-merge", "subscribe-here-then-there", "subscribe-then-unsubscribe")
     monkeypatch.setattr(refinement_check, "quick_scenarios", lambda: map(load_scenario, few))
     monkeypatch.setattr(step_check, "MAX_NEIGHBOURS", 0)
+    monkeypatch.setattr(step_check, "large_states", lambda *_: ())
     monkeypatch.setattr(run_check, "JUDGED_RUNS", 0)
     monkeypatch.setattr(run_check, "COMPARED_RUNS", 0)
 
@@ -134,6 +136,29 @@ def test_a_link_layer_that_mistreats_a_large_number_is_not_proved(few_losses, mo
     process = roamcheck("prove", "mft-pubsub-r", "--property=arrow", LAYER)
     assert process.returncode == 3
     assert "from number 256" in " ".join(process.stdout.split())
+
+
+def test_child_processes_change_no_result(search_only, monkeypatch):
+    def lemma():
+        yield Obligation("it holds", [], z3.BoolVal(True))
+
+    def false_lemma():
+        yield Obligation("it fails", [], z3.BoolVal(False))
+
+    monkeypatch.setattr(transfer, "induction", lemma)
+    monkeypatch.setitem(THEOREMS, "arrow", replace(THEOREMS["arrow"], lemmas=(false_lemma,)))
+
+    def proofs(workers):
+        monkeypatch.setattr(transfer, "unasked_workers", lambda: workers)
+        monkeypatch.setattr(transfer, "_discharged", {})
+        names = "no-duplicate", "arrow"
+        each = transfer.Transfer(names, PRINTED, None, None, False, None, lambda _: None, False)
+        return [*map(each.prove, names)]
+
+    proved, failed = proofs(2)
+    assert proved.obstacle is None
+    assert "it fails" in failed.obstacle
+    assert [proved, failed] == proofs(1)
 
 
 def test_a_variant_that_behaves_like_the_original_is_only_checked(tmp_path, search_only):

@@ -7,7 +7,8 @@ import pytest
 import roamcheck
 from roamcheck.checker.papers import mutants
 from roamcheck.checker.papers.proofs.unbounded import filter_steps, step_check
-from roamcheck.checker.papers.proofs.unbounded.step_check import check_steps
+from roamcheck.checker.papers.proofs.unbounded.step_check import check_steps, large_states
+from roamcheck.spec.messages import LOST
 from roamcheck.spec.repaired import mftr_alg1_turns as turns
 from roamcheck.spec.repaired import mftr_alg3_filters as filters
 from roamcheck.spec.repaired.state import ArrowBroker
@@ -18,6 +19,7 @@ from roamcheck.spec.state import Send
 def one_neighbour(monkeypatch):
     """test_arrow_links.py runs the whole comparison, on the bundled handlers."""
     monkeypatch.setattr(step_check, "MAX_NEIGHBOURS", 1)
+    monkeypatch.setattr(step_check, "large_states", lambda *_: ())
 
 
 def check_with_number(change):
@@ -59,6 +61,51 @@ def test_a_broker_that_caps_only_the_versions_in_its_messages_is_shown():
     variant = roamcheck.variant("mft-pubsub-r", {filters.send_filters: send_filters})
     differences = check_steps(variant=variant).mismatch.differences
     assert any("with version 255" in line for line in differences)
+
+
+def on_link_down(i, z, rules):
+    for s, y in i.directions:
+        i = i.with_direction(s, LOST) if y in z else i
+    return i
+
+
+def apply_change(i, m):
+    kept = [f for f in i.filters(m.subscriber) if not f.startswith(m.filter)]
+    return filters.apply_change(i.with_filters(m.subscriber, kept), m)
+
+
+def flush(i, s):
+    i, sends = turns.flush(i, s)
+    return i, sends[-2048:]
+
+
+def on_turn(i, z, m, rules):
+    return turns.on_turn(i, z, replace(m, turned=m.turned[:22] + m.turned[23:]), rules)
+
+
+def greeted(i):
+    return turns.greeted(i)[:32]
+
+
+@pytest.mark.parametrize(
+    ("module", "fault", "difference"),
+    [
+        (turns, on_link_down, "next hop of b1 for s1: lost"),
+        (filters, apply_change, "b1 has f10 for s19: false"),
+        (turns, flush, "2048, but should be 2100"),
+        (turns, on_turn, "next hop of b1 for s121"),
+        (turns, greeted, "from b1 to b8"),
+    ],
+)
+def test_a_fault_that_needs_similar_names_or_a_large_state_is_shown(
+    module, fault, difference, monkeypatch
+):
+    monkeypatch.setattr(step_check, "MAX_NEIGHBOURS", 0)
+    monkeypatch.setattr(step_check, "large_states", large_states)
+    variant = roamcheck.variant("mft-pubsub-r", {getattr(module, fault.__name__): fault})
+    mismatch = check_steps(variant=variant).mismatch
+    assert difference in mismatch.differences[0]
+    assert max(map(len, mismatch.lines())) < 400
 
 
 def check_with_guard(guard, monkeypatch):
@@ -129,10 +176,13 @@ def test_a_use_of_a_number_that_cannot_be_followed_does_not_pass(change, reason)
     ("mutant", "difference"),
     [
         ("mftr-1-l7-no-flush", "copies of e1 that b1 queues for s1: 1, but should be 0"),
-        ("mftr-4-l80-not-greeted", "b1 is the joiner on its link to b5: false, but should be true"),
-        ("mftr-3-l68-claims", "version in a claim for s1 from b1 to b2: 1, but should be none"),
+        (
+            "mftr-4-l80-not-greeted",
+            "b1 is the joiner on its link to b100: false, but should be true",
+        ),
+        ("mftr-3-l68-claims", "version in a claim for s1 from b1 to b20: 1, but should be none"),
         ("mftr-3-l39-no-other-filters", "b1 has f1 for s1: false, but should be true"),
-        ("mftr-4-l84-not-greeted", "b2 is not greeted"),
+        ("mftr-4-l84-not-greeted", "b20 is not greeted"),
     ],
 )
 def test_a_mutant_is_reported_with_its_difference(mutant, difference):

@@ -242,6 +242,7 @@ def test_handlers_that_exchange_queries_forever_violate_termination(tmp_path, mo
 
     monkeypatch.setattr(transfer, "check_refinement", check_one_scenario)
     monkeypatch.setattr(step_check, "MAX_NEIGHBOURS", 0)
+    monkeypatch.setattr(step_check, "large_states", lambda *_: ())
     monkeypatch.setattr(witness, "scenarios_by_size", lambda: scenarios)
     path = tmp_path / "echo.py"
     path.write_text(ECHO)

@@ -206,6 +206,10 @@ def _is_receiver(table: SymbolicTable, condition: Callable[[Node], bool]) -> z3.
 class SymbolicState(State):
     """A state with any number of brokers, and unbounded numbers."""
 
+    # The changes that each call of `run` has made, since every path of its caller repeats the call.
+    # Copies share it. An entry keeps the call's inputs, or Z3 would give their ids to other terms.
+    joins: dict[tuple[object, ...], tuple[list[z3.ExprRef], dict[str, z3.ExprRef]]]
+
     def every(self, condition: Callable[..., object]) -> Any:
         return self.every_in(None, condition)
 
@@ -238,9 +242,9 @@ class SymbolicState(State):
         """Call a procedure, and join its paths: each variable becomes an if-then-else over them."""
         inputs = [*(_contents(getattr(self, name)) for name in VARIABLES), *map(to_z3, arguments)]
         key = procedure, _quantifier_depth.get(), *(term.get_id() for term in inputs)
-        if key not in _joined:
-            _joined[key] = inputs, dict(self.join(procedure, *arguments))
-        for name, joined in _joined[key][1].items():
+        if key not in self.joins:
+            self.joins[key] = inputs, dict(self.join(procedure, *arguments))
+        for name, joined in self.joins[key][1].items():
             if isinstance(variable := getattr(self, name), SymbolicTable):
                 variable.entry = joined
             else:
@@ -265,11 +269,6 @@ class SymbolicState(State):
                 yield name, joined
 
 
-# The changes that each call of `SymbolicState.run` has made, since every path of its caller repeats
-# the call. An entry also keeps the call's inputs, or Z3 would give their ids to other terms.
-_joined: dict[tuple[object, ...], tuple[list[z3.ExprRef], dict[str, z3.ExprRef]]] = {}
-
-
 @cache
 def _functions() -> dict[str, z3.FuncDeclRef]:
     return {
@@ -284,7 +283,7 @@ def arbitrary_state() -> State:
         name: SymbolicTable(function) if function.arity() else Term(function())
         for name, function in _functions().items()
     }
-    return SymbolicState(brokers=(), **values)
+    return SymbolicState(brokers=(), joins={}, **values)
 
 
 def restater(procedure: Callable[..., None], *arguments: object) -> Callable[[Any], z3.BoolRef]:

@@ -199,7 +199,7 @@ def test_prove_command_reports_verdict_and_strengthening_of_the_next_hop_invaria
     exercised = proved["unbounded"]["refinement"]["exercised"]
     assert min(exercised["receive request"], exercised["change f"]) > 0
     steps = proved["unbounded"]["single_steps"]
-    assert (steps["passed"], steps["paths"]) == (True, 126_698)
+    assert (steps["passed"], steps["paths"]) == (True, 102_801)
     assert (skipped["verdict"], skipped["why"]) == (
         "not-applicable",
         "it is an invariant of mft-pubsub-r, not of mft-pubsub",

@@ -41,6 +41,7 @@ def search_only(monkeypatch):
     monkeypatch.setattr(refinement_check, "quick_scenarios", lambda: map(load_scenario, few))
     monkeypatch.setattr(step_check, "MAX_NEIGHBOURS", 0)
     monkeypatch.setattr(step_check, "large_states", lambda *_: ())
+    monkeypatch.setattr(transfer, "unasked_workers", lambda: 1)
     monkeypatch.setattr(run_check, "JUDGED_RUNS", 0)
     monkeypatch.setattr(run_check, "COMPARED_RUNS", 0)
 

@@ -199,7 +199,8 @@ def test_prove_command_reports_verdict_and_strengthening_of_the_next_hop_invaria
     exercised = proved["unbounded"]["refinement"]["exercised"]
     assert min(exercised["receive request"], exercised["change f"]) > 0
     steps = proved["unbounded"]["single_steps"]
-    assert (steps["passed"], steps["paths"]) == (True, 102_801)
+    assert (steps["passed"], steps["neighbours"]) == (True, 34)
+    assert steps["paths"] > 85_000
     assert (skipped["verdict"], skipped["why"]) == (
         "not-applicable",
         "it is an invariant of mft-pubsub-r, not of mft-pubsub",

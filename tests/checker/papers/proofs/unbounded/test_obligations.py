@@ -119,7 +119,9 @@ def test_every_premise_is_itself_proved_and_says_why_it_is_needed():
 
 def test_a_false_obligation_is_not_discharged():
     with pytest.raises(Undecided, match="Z3 answers sat for the obligation `wrong`"):
-        discharge([Obligation("wrong", [], z3.Bool("anything"))])
+        discharge(
+            [Obligation("right", [], z3.BoolVal(True)), Obligation("wrong", [], z3.Bool("x"))]
+        )
 
 
 def test_nothing_is_discharged_after_the_deadline():

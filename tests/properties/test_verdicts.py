@@ -46,6 +46,7 @@ def test_an_idle_leaf_hides_no_failure(layout, kind, data):
 @given(SMALL)
 def test_more_loss_never_helps(acknowledged, layout):
     links = {"protocol": REPAIRED, "reading": {"acknowledged-links": "on"}} if acknowledged else {}
+    links["reduce"] = False  # queues would stand in for the frames that are lost
     failed, states = explore(one_event(layout, "lose", times=0), **links)
     failed_with_loss, states_with_loss = explore(one_event(layout, "lose", times=1), **links)
     assert states < states_with_loss  # something was indeed lost

@@ -191,7 +191,8 @@ class Runner:
         return Progress(*counts, stats.seconds + seconds, task=task, share_done=min(1, share))
 
     def next_run(self) -> GraphRun:
-        self.hunter.count_run()
+        if not self.programs:  # their runs share one build, whose classes must stay cached
+            self.hunter.count_run()
         steps = self.steps_to_wait() if self.waits_for_limit() else self.max_steps
         for factor in 1, *EXTENSIONS:
             check_interrupt()

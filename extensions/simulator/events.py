@@ -11,7 +11,7 @@ so all runs can share it.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
@@ -104,6 +104,11 @@ class EventTable:
 
         Message losses and clock ticks are not events here: the scheduler adds them.
         """
+        timers = {
+            (node, name): span
+            for node in dict.fromkeys(self.timer_owners.values())
+            for name, span in self.durations(node, state[self.layout.slot[node]]).items()
+        }
         events: dict[ScheduledEvent, list[int]] = {}
         for index in enabled:
             step = self.model.steps[index]
@@ -112,21 +117,16 @@ class EventTable:
             # Of equal messages on an unordered channel, only the oldest can arrive next.
             is_tick = index in (self.tick_step, self.idle_step)
             if not (is_loss or is_tick or self.queues.has_older_copy(step, state)):
-                events.setdefault(self.event(index, state), []).append(index)
-        timers = {
-            (node, name): span
-            for node in dict.fromkeys(self.timer_owners.values())
-            for name, span in self.durations(node, state[self.layout.slot[node]]).items()
-        }
+                events.setdefault(self.event(index, state, timers), []).append(index)
         return Agenda(
             state, enabled, events=events, queues=self.queues.lengths(state), timers=timers
         )
 
-    def event(self, index: int, state: State) -> ScheduledEvent:
+    def event(self, index: int, state: State, timers: Iterable[Timer]) -> ScheduledEvent:
         """Return the event to which the enabled step with this index belongs.
 
         Steps that differ only in a handler's outcome share one event. The event omits the outcome's
-        number, which may change between states.
+        number, which may change between states. `timers` are the running timers of all nodes.
         """
         step = self.model.steps[index]
         owner = self.timer_owners.get(index)
@@ -137,7 +137,10 @@ class EventTable:
         queue = self.queues.source(step, state)
         subject: Any = None
         has_subject = step.action in ("deliver", "act") or owner is not None
-        if has_subject and step.fairness_class is not None and queue is None:
+        own_timers = [name for node, name in timers if node == owner]
+        if len(own_timers) == 1:  # `fairness_class` would evaluate the step again to find the name
+            subject = own_timers[0]
+        elif has_subject and step.fairness_class is not None and queue is None:
             # The last item of the tuple from `fairness_class` is what the step acts on: a message,
             # an action or a timer's name.
             try:
@@ -170,15 +173,19 @@ class EventTable:
             spans[name] = least, most
         return spans
 
-    def restarted_timers(self, agenda: Agenda, index: int) -> list[Timer]:
-        """Return the running timers that a step resets. A node's restart resets all its timers."""
+    def restarted_timers(self, agenda: Agenda, index: int, fired: Timer | None) -> list[Timer]:
+        """Return the running timers that a step resets, apart from the timer that it has `fired`.
+
+        A node's restart resets all its timers. The step is evaluated only if it can reach a timer.
+        """
         if index not in agenda.restarts:
             step = self.model.steps[index]
-            may_reset = agenda.timers and index != self.tick_step
-            events = node_events(self.layout, step, agenda.state) if may_reset else ()
+            slots = {*step.footprint.reads, *step.footprint.appends}
+            timers = [t for t in agenda.timers if t != fired and self.layout.slot[t[0]] in slots]
+            events = node_events(self.layout, step, agenda.state) if timers else ()
             agenda.restarts[index] = [
                 (node, name)
-                for node, name in agenda.timers
+                for node, name in timers
                 if (node, "reset_timer", (name,)) in events or (node, "restart", ()) in events
             ]
         return agenda.restarts[index]

@@ -11,12 +11,13 @@ down, which keeps every delay within the range that the model declares.
 from __future__ import annotations
 
 from bisect import insort
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from math import floor, inf
 from random import Random
 from typing import Any
 
 from roamcheck.model.compiler.budget import AT_REST, RENEW, FaultBudget
+from roamcheck.model.compiler.faults.time import next_wait
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.model.interface import Step, StepKind
 from roamcheck.model.network import ALL
@@ -75,6 +76,20 @@ class Scheduler:
         earliest = [event for event, due in self.deadlines.items() if due == time]
         return self.take(self.pick(earliest), agenda)
 
+    def further_ticks(self, agenda: Agenda) -> Iterator[float]:
+        """Advance the time over the ticks that must follow a chosen tick, and yield their times.
+
+        These ticks end before the next event is due, and when one of the model's counters reaches
+        0. Only that can enable a step or change a property, unless the model reads the clock.
+        """
+        count = 0 if self.table.clock_readers else next_wait(agenda.state) - 1
+        last = min([self.end, *self.deadlines.values()])
+        for _ in range(count):
+            if (time := self.next_tick()) > last:
+                return
+            self.now = time
+            yield time
+
     def take(self, event: ScheduledEvent, agenda: Agenda) -> int:
         """Make `event` happen: pick one of its steps, and return the step's index.
 
@@ -97,7 +112,7 @@ class Scheduler:
         elif loss is not None and self.rng.random() < self.timing.loss:
             index = loss
             self.lost += 1
-        for timer in self.table.restarted_timers(agenda, index):
+        for timer in self.table.restarted_timers(agenda, index, event.timer):
             self.timers.pop(timer, None)
         return index
 

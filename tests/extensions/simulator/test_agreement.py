@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 import pytest
 
 from roamcheck import ALL, Inject, ModelError, Network, Timing, check, simulate
+from roamcheck.simulator.scheduler import Scheduler
 from support.networks import Heart, Listener, Reader, Sender, Worker
 
 
@@ -165,3 +166,20 @@ def test_simulation_reports_a_handler_exception_only_if_its_step_is_taken():
     late = simulate(net, runs=1)
     assert (late.exit_code, late["no_exception"].first_time) == (1, 4.5)
     assert "too late" in str(late.traces["no_exception"])
+
+
+@pytest.mark.parametrize("order", ["fifo", "any"])
+def test_ticks_that_pass_together_give_the_same_runs_as_single_ticks(order, monkeypatch):
+    def punctual(blinker):
+        return not blinker.late
+
+    def simulated():
+        nodes = {"client": Client(0.9), "server": Echo(), "blinker": Blinker()}
+        net = Network(nodes, order=order, latency=(0.3, 0.7), always=[punctual])
+        result = simulate(net, runs=5, keep_runs=True)
+        assert result[punctual].runs == 5
+        return result.executions, result[punctual].first_time, result[punctual].path
+
+    together = simulated()
+    monkeypatch.setattr(Scheduler, "further_ticks", lambda *_: ())
+    assert together == simulated()

@@ -98,6 +98,7 @@ def quick_proofs(obligations: Iterable[Obligation]) -> Iterator[tuple[Obligation
         group = list(same)
         solver = z3.SimpleSolver()
         solver.set(rlimit=RESOURCE_LIMITS[0], ctrl_c=False)
+        solver.set("smt.arith.solver", 2)  # Z3's older simplex, which is a fifth faster here
         solver.add(AXIOM, *group[0].premises)
         for obligation in group:
             with solver:

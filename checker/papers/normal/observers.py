@@ -19,7 +19,8 @@ from roamcheck.model.papers.own_properties import make_net
 from roamcheck.nodes.errors import ModelError
 from roamcheck.spec.messages import Pub
 from roamcheck.spec.own import Link
-from roamcheck.spec.state import Broker, Publisher
+from roamcheck.spec.rest import REST_FIELDS
+from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .calls import Observation, PremiseWarning, RecordingLayout
 from .event_premise import EventTest
@@ -74,6 +75,7 @@ class ObserverTests:
             Reduction.FRAMES: lambda call: self.test_numbers(frames, call),
             Reduction.EVENTS: self.test_events,
             Reduction.NAMES: self.test_names,
+            Reduction.QUEUES: self.test_rests,
         }  # LEADERS needs no test, since no property can see which broker leads a tree
         self.passed = dict.fromkeys(self.tests, 0)  # how many calls have passed each test
         self.warnings: dict[Reduction, PremiseWarning] = {}
@@ -118,6 +120,18 @@ class ObserverTests:
             if not self.agrees(call, [renamed(value, rename) for value in call.arguments]):
                 return "depends on the names of brokers"
         return None
+
+    def test_rests(self, call: Observation) -> str | None:
+        """Test that a property ignores what a rest records, since queues rest before frames do."""
+        reads: list[str] = []
+
+        def erase(node: Any, end: End) -> Any:
+            if not isinstance(node, Subscriber):
+                return node
+            return with_fields(node, {name: Erased(name, reads) for name in REST_FIELDS})
+
+        self.agrees(call, [changed(value, erase) for value in call.arguments])
+        return f"reads `{reads[0]}`" if reads else None
 
     def test_events(self, call: Observation) -> str | None:
         def agrees() -> bool:

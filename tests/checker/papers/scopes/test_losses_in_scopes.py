@@ -8,8 +8,10 @@ import roamcheck as api
 from roamcheck import variant
 from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.hunts.hunt_scopes import scopes_within
+from roamcheck.checker.papers.normal.form import Reduction
 from roamcheck.spec.algorithms import clients
 from roamcheck.spec.repaired.mftr_alg2_events import on_pub_of_publisher
+from roamcheck.spec.state import Subscriber
 from support import commands
 
 REPAIR = "mft-pubsub-r"
@@ -102,6 +104,16 @@ def test_queues_and_frames_give_equal_verdicts(protocol, exit_code, has_queues):
     assert queues.traces.keys() == frames.traces.keys()
     assert queues.scopes[0].has_queues == has_queues
     assert "lose" in frames.scopes[0].fired
+
+
+def test_a_property_that_reads_the_record_of_a_rest_needs_frames():
+    def knows_few(subscriber: Subscriber):
+        return len(subscriber.known_since_rest) < 9
+
+    keywords = {"brokers": 1, "kinds": ["subscribe"], "reading": {"acknowledged-links": "on"}}
+    (scope,) = api.check(protocol=variant(REPAIR, always=[knows_few]), **keywords).scopes
+    assert scope.is_closed
+    assert "reads `known_since_rest`" in scope.refuted[Reduction.QUEUES]
 
 
 def test_the_fixture_takes_a_bound_on_losses(roamcheck):

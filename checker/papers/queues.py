@@ -56,6 +56,9 @@ def why_not_queues(
     # A variant's other uses of the layer are observed while it runs (`model/papers/sealed.py`).
     if config.variant is not None and replaces_layer(config.variant):
         return "the variant replaces a function of the link layer"
+    # No value can observe `s.link_end is FRESH`. This test only adds to the observation.
+    if config.variant and "link_end" in config.variant.link().guards.shared.traits.names:
+        return "the variant names the link layer's field `link_end`"
     if assignment_problem() or layer_digest() != PROVED_LAYER or has_other_frames(algorithms or {}):
         return "the code differs from the code that was proved"
     return None

@@ -195,6 +195,7 @@ def test_a_use_of_the_link_layer_is_observed(protocol):
         roamcheck.check(both_systems(ROAM | {"free": {"publish": 1, "crashes": 1}}, protocol)[1])
 
 
-def test_a_replaced_function_of_the_link_layer_needs_frames():
-    for protocol in variant(BASE, broker=Deaf), variant(BASE, {frames.apply_ack: lambda x, _: x}):
+def test_a_variant_that_replaces_or_names_the_link_layer_needs_frames():
+    replacing = variant(BASE, broker=Deaf), variant(BASE, {frames.apply_ack: lambda x, _: x})
+    for protocol in (*replacing, variant(BASE, always=[is_acknowledged])):
         assert "link layer" in why_not_queues(both_systems(ROAM, protocol)[0].config)

@@ -16,7 +16,6 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, 
 from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache
-from hashlib import sha256
 from itertools import count, islice
 from pathlib import Path
 from threading import Lock
@@ -57,6 +56,7 @@ from roamcheck.model.interface import (
 )
 from roamcheck.nodes.errors import HandlerError, RebuildModel, ReplayMismatch, UsageError
 from roamcheck.nodes.snapshot import Snapshot
+from roamcheck.nodes.support.hashing import text_hash
 from roamcheck.nodes.violation import Violation
 
 from . import page
@@ -75,11 +75,11 @@ FAILING = (Prospect.MIGHT_FAIL, Prospect.CAN_FAIL, Prospect.MUST_FAIL)
 
 
 def file_digests(files: Iterable[str]) -> dict[str, str]:
-    """Return the SHA-256 of each file, or "" for one that cannot be read."""
+    """Return the hash of each file, or "" for one that cannot be read."""
     digests = {}
     for file in files:
         try:
-            digests[file] = sha256(Path(file).read_bytes()).hexdigest()
+            digests[file] = text_hash(Path(file).read_bytes())
         except OSError:
             digests[file] = ""
     return digests

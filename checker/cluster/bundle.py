@@ -14,13 +14,13 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from hashlib import sha256
 from itertools import islice
 from pathlib import Path
 
 from roamcheck.checker.core.loading.projects import NEVER_HIDDEN, find_module, imported_names
 from roamcheck.checker.core.system import json_digest
 from roamcheck.nodes.analysis.origins import is_user_path, top_level
+from roamcheck.nodes.support.hashing import data_hash
 
 from .failures import PACKAGES
 from .session import DRIVER_ID
@@ -180,7 +180,7 @@ class BundleBuilder:
         contents = {path: path.read_bytes() for path in self.modules.values()} | read_data(data)
         # Only base names are hashed, so that moving the project keeps the digest.
         hashes = [
-            (path.name, sha256(contents[path]).hexdigest() if path in contents else stamp(path))
+            (path.name, data_hash(contents[path]) if path in contents else stamp(path))
             for path in [*sorted(self.modules.values()), *data]
         ]
         # Code that is pickled by value needs its source only for tracebacks.

@@ -10,7 +10,9 @@ from pathlib import Path
 from types import FrameType
 
 from roamcheck.nodes.analysis.origins import Origin, is_user_path, origin_of
+from roamcheck.nodes.support.hashing import data_hash
 
+MAX_TEXT_BYTES = 64 << 20  # a larger file is hashed as it is, without loading it into memory
 # The folder of the model whose code is running, and the SHA-256 of each file that it has read. A
 # hash is empty until a checkpoint needs it.
 DATA_FILES = ContextVar[tuple[Path, dict[str, str]] | None]("data files", default=None)
@@ -34,5 +36,8 @@ def data_file_hashes(earlier: Iterable[str] = ()) -> dict[str, str]:
     for name in [*hashes, *earlier]:
         if not hashes.get(name) and os.path.isfile(folder / name):
             with (folder / name).open("rb") as file:
-                hashes[name] = file_digest(file, "sha256").hexdigest()
+                if os.path.getsize(file.name) <= MAX_TEXT_BYTES:
+                    hashes[name] = data_hash(file.read())
+                else:
+                    hashes[name] = file_digest(file, "sha256").hexdigest()
     return {name: digest for name, digest in hashes.items() if digest}

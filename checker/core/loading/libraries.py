@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable, Mapping
-from hashlib import sha256
 from importlib.util import find_spec
 from pathlib import Path
 
 from roamcheck.nodes.analysis.origins import is_user_code
 from roamcheck.nodes.errors import ModelError
+from roamcheck.nodes.support.hashing import text_hash
 
 
 def library_hashes(packages: Iterable[str]) -> dict[str, str]:
@@ -40,4 +40,4 @@ def package_hash(name: str) -> str:
     files = [file for folder in folders for file in sorted(folder.rglob("*.py"))]
     # A single-file module has no folders, so its own file (`origin`) is hashed.
     sources = (file.read_bytes() for file in files or [Path(spec.origin or "")] if file.is_file())
-    return sha256(b"\0".join(sources)).hexdigest()[:16]
+    return text_hash(b"\0".join(sources))[:16]

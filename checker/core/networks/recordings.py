@@ -167,12 +167,13 @@ def system_for_network_trace(
 def is_edited(system: System, recording: network_reader.NetworkRecording) -> bool:
     """Return whether the model is known to have changed since the trace was recorded."""
     recorded = recording.inputs.get("model_digest")
-    current = system.digest()
-    if not recorded or not current:
+    if not recorded or not isinstance(system, NetworkSystem) or system.project is None:
         return False
+    hashes = system.project.sources, *system.project.former_sources
     # Some commands make the queues unbounded before they record a trace. That changes the digest,
     # but is no edit.
-    return recorded not in (current, system.without_capacity().digest())
+    systems = system, system.without_capacity()
+    return all(recorded != each.digest_with(sources) for each in systems for sources in hashes)
 
 
 def read_keyed_losses(path: object, data: Mapping[str, Any]) -> dict[Any, float] | None:

@@ -15,9 +15,10 @@ import logging
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
-from hashlib import sha256
 from itertools import count
 from pathlib import Path
+
+from roamcheck.nodes.support.hashing import text_hash
 
 from .files import FileError
 from .locks import wait_for_lock
@@ -29,8 +30,8 @@ CHECKSUMS = ".roamcheck-checksums"
 
 
 def checksum_line(name: str, data: bytes) -> bytes:
-    """Return a file's entry in `CHECKSUMS`. Git may change the line endings, which is no edit."""
-    return f"{sha256(data.replace(b'\r\n', b'\n')).hexdigest()}  ".encode() + os.fsencode(name)
+    """Return a file's entry in `CHECKSUMS`."""
+    return f"{text_hash(data)}  ".encode() + os.fsencode(name)
 
 
 def is_unedited(path: Path) -> bool:
@@ -42,10 +43,11 @@ def is_unedited(path: Path) -> bool:
 
 
 def has_content(path: Path, content: str | bytes) -> bool:
-    """Return whether `path` is a regular file with exactly this content."""
+    """Return whether `path` is a regular file with this content, whatever its line endings."""
     data = encoded(content)
     with suppress(OSError):
-        return path.is_file() and path.stat().st_size == len(data) and path.read_bytes() == data
+        if path.is_file() and path.stat().st_size <= 2 * len(data):  # CRLF at most doubles a text
+            return text_hash(path.read_bytes()) == text_hash(data)
     return False
 
 

@@ -8,17 +8,23 @@ from collections.abc import Callable, Iterable
 from hashlib import sha256
 from typing import Any
 
-from roamcheck.nodes.masking import masked
+from roamcheck.nodes.masking import WORDS, masked
 from roamcheck.nodes.support.records import record
 
 MAX_STEM_BYTES = 200  # a file name has 255; the rest is for a hash, a number and a suffix
 LOG_SUFFIX = ".ndjson"
 UNSAFE = r'/\\:*?"<>|\x00-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff'  # on POSIX or Windows
+# What `masked` puts in a secret's place. A stored name has it even where the variable is not set.
+MASK = rf"\$\w*?(?i:{WORDS})[A-Z0-9_]*"
 
 
 def safe_stem(name: str) -> str:
-    """Return `name` as one readable path component. Different names may give the same one."""
-    return _shorten(re.sub(rf"[\s{UNSAFE}]", "-", masked(name)).lstrip(".") or "-")
+    """Return `name` as one readable path component. Different names may give the same one.
+
+    A secret becomes "hidden". In a printed command, the shell would expand its mask, `$NAME`.
+    """
+    neutral = re.sub(MASK, "hidden", masked(name))
+    return _shorten(re.sub(rf"[\s{UNSAFE}]", "-", neutral).lstrip(".") or "-")
 
 
 def file_key(name: str) -> str:

@@ -210,7 +210,9 @@ class State:
 
 VARIABLES = {declared.name: declared.metadata for declared in fields(State) if declared.metadata}
 TABLES = {name for name, declared in VARIABLES.items() if declared["keys"]}
-INITIAL = {name: {} if name in TABLES else each["default"] for name, each in VARIABLES.items()}
+INITIAL: dict[str, Any] = {
+    name: {} if name in TABLES else each["default"] for name, each in VARIABLES.items()
+}
 Condition = Callable[[State], bool]
 
 

@@ -16,7 +16,7 @@ from roamcheck.checker.support.storage.filenames import LOG_SUFFIX, log_file_nam
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.support.storage.jsonlines import parse_object, without_comments
 from roamcheck.model.runtime.log import ACTION_KEYS, CONNECTION_HANDLERS
-from roamcheck.nodes.errors import NOT_UTF8
+from roamcheck.nodes.errors import why_not_text
 from roamcheck.nodes.guards.external import SERVED_CLOCKS
 from roamcheck.nodes.support.parsing import LimitError, parse_json
 from roamcheck.nodes.support.quoting import show
@@ -99,7 +99,9 @@ class NodeLog:
                         self.is_truncated = True
                         return None
                     if isinstance(error, UnicodeDecodeError):
-                        raise FileError(f"{self.path.name}:{number}: {NOT_UTF8}") from None
+                        raise FileError(
+                            f"{self.path.name}:{number}: {why_not_text(text)}"
+                        ) from None
                     raise self.error(number, "invalid JSON", 'expected {"do": …}') from None
                 # A blank line or a comment becomes {}, which is skipped below.
                 data = data if self.validate_event(data, number) else {}
@@ -210,6 +212,8 @@ def read_logs(folder: Path, valid_names: Mapping[str, Collection[str]]) -> dict[
     """
     paths = sorted(path for path in folder.glob("*") if path.suffix.lower() == LOG_SUFFIX)
     if not paths:
+        if any(folder.glob(f"*{LOG_SUFFIX}.[gbxz][zs]*")):  # gz, bz2, xz or zst
+            raise FileError(f"{folder}: the logs are compressed; unpack them")
         raise FileError(f"{folder}: no logs found; expected one NODE.ndjson per node")
     for path in paths:
         if not path.is_file():

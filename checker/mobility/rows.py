@@ -50,6 +50,7 @@ class Association(NamedTuple):
 
 def read_associations(text: str) -> list[Association]:
     """Return the rows of a log, ordered by time. Raises ValueError."""
+    text = re.sub(r"(?m)\A\{.*\}\s*?$", "", text)  # a line of JSON above the table is a caption
     rows = [*islice(dropwhile(is_caption, split_rows(text, separator_of(text))), MAX_ROWS + 2)]
     if not rows:
         raise ValueError("has no rows; write time,node,broker in each line")

@@ -15,7 +15,7 @@ from roamcheck.checker.clock import Timeline
 from roamcheck.checker.delivery import PUBLISHERS, ScriptStep
 from roamcheck.checker.graphs.readers.reading import read_file
 from roamcheck.checker.graphs.readers.size_limit import limit_rows
-from roamcheck.nodes.errors import NOT_UTF8, UsageError
+from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.parsing import LimitError
 from roamcheck.nodes.support.quoting import printable, show
 
@@ -43,15 +43,15 @@ def read_logs(path: Path) -> dict[Path, Timeline]:
             raise UsageError("{}:{}: {}".format(name, *error.args)) from None
         except OSError as error:
             raise UsageError(f"{name}: cannot be read: {error.strerror}") from None
-        except UnicodeDecodeError:
-            raise UsageError(f"{name}: {NOT_UTF8}") from None
         except (ValueError, csv.Error) as error:
             raise UsageError(f"{name}: {error}") from None
         count += len(rows)
         if count > MAX_ROWS:
             raise UsageError(f"{printable(str(path))}: {LimitError.of_size(MAX_ROWS, 'rows')}")
     if not logs:
-        raise UsageError(f"{printable(str(path))}: has no .csv file; name a log or their folder")
+        raise UsageError(
+            f"{printable(str(path))}: has no unpacked .csv file; name a log or their folder"
+        )
     return logs
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from tomllib import TOMLDecodeError
 from typing import Any
 
-from roamcheck.nodes.errors import NOT_UTF8, UsageError
+from roamcheck.nodes.errors import UsageError, why_not_text
 from roamcheck.nodes.support.quoting import printable, show
 from roamcheck.nodes.support.toml import MAX_TOML_BYTES, parse_toml
 
@@ -33,8 +33,8 @@ def read_peers_file[Parsed](path: str | Path, parse: Callable[[dict[str, Any]], 
         return parse(parse_toml(text))
     except OSError as error:
         problem = f"cannot read the peers file: {error.strerror}"
-    except UnicodeDecodeError:
-        problem = NOT_UTF8
+    except UnicodeDecodeError as error:
+        problem = why_not_text(error.object)
     except TOMLDecodeError as error:
         problem = f"{error}; write {EXAMPLE}"
     except ValueError as error:

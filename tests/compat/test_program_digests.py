@@ -91,6 +91,11 @@ def test_traces_depend_on_neither_private_names_nor_the_working_folder(tmp_path,
     assert again.splitlines()[1:] == recorded.read_text().splitlines()[1:]
 
 
+def test_other_line_endings_are_no_edit(tmp_path, recorded):
+    (tmp_path / MODEL.name).write_text(MODEL.read_text(), newline="\r\n")
+    assert not roamcheck.replay(recorded, tmp_path / MODEL.name).warnings
+
+
 def test_an_added_comment_only_warns(tmp_path, recorded):
     assert roamcheck.replay(recorded, edited(tmp_path)).warnings == (EDITED,)
     assert roamcheck.replay(RELEASED, edited_as_released(tmp_path)).warnings == (EDITED,)

@@ -18,7 +18,7 @@ import networkx as nx
 
 from roamcheck.checker.graphs.adjacency import named
 from roamcheck.checker.graphs.topology import Topology
-from roamcheck.nodes.errors import NOT_UTF8, UsageError
+from roamcheck.nodes.errors import UsageError, why_not_text
 from roamcheck.nodes.support.parsing import LimitError
 from roamcheck.nodes.support.quoting import printable, show
 
@@ -27,6 +27,7 @@ from .size_limit import MAX_CHARACTERS, limit_gml, limit_graphml, limit_nodes, l
 from .tables import parse_table
 from .times import times_warning
 
+JSON_ABOVE_TABLE = re.compile(r"\s*\{.*\}[^\S\n]*\n\s*[^\s{}\],]")
 GML_START = re.compile(r"^[^\S\n]*graph\s*\[", re.MULTILINE)
 # Invisible characters that a name may contain: emoji and Persian need joiners, and Scotland's flag
 # needs tags. After an ASCII character they would only make two names look alike.
@@ -45,8 +46,6 @@ def read_topology(source: object) -> Topology:
         return replace(topology_of(graph), warning=times_warning(graph, file or "graph"), file=file)
     except OSError as error:
         problem = f"cannot be read: {error.strerror}"
-    except UnicodeDecodeError:
-        problem = NOT_UTF8
     except json.JSONDecodeError as error:
         problem = f"is not valid JSON: {error}"
     except RecursionError:  # in the data of a Python object's links
@@ -75,17 +74,23 @@ def as_networkx(source: object) -> nx.Graph[Any]:
 
 
 def read_file(path: Path) -> str:
-    """Return the text of a file or a pipe, with one spelling for each accented letter."""
-    with path.open(encoding="utf-8-sig") as file:
+    """Return the text of a file or a pipe, with one spelling for each accented letter.
+
+    Raises OSError and ValueError.
+    """
+    with path.open(encoding="utf-8-sig", errors="surrogateescape") as file:
         text = file.read(MAX_CHARACTERS + 1)
+    # A surrogate stands for an invalid byte, and U+FFFD for a letter that an earlier program lost.
+    if re.search("[\0\udc80-\udcff\ufffd]", text):
+        raise ValueError(why_not_text(text.encode(errors="surrogateescape")))
     if len(text) > MAX_CHARACTERS:
         raise ValueError(f"has over {MAX_CHARACTERS:,} characters; keep only what is needed")
-    if "\0" in text or "\ufffd" in text:  # U+FFFD marks a letter that an earlier program lost
-        raise ValueError(NOT_UTF8)
     return unicodedata.normalize("NFC", PASTED_MARKS.sub("", text))
 
 
 def parse(text: str, suffix: str) -> nx.Graph[Any]:
+    if JSON_ABOVE_TABLE.match(text):
+        raise ValueError("begins with a line of JSON; if a table follows, put # before that line")
     if suffix == ".json":
         return parse_node_link(text)
     if suffix not in (".graphml", ".xml", ".gml"):

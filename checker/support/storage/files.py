@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from roamcheck.nodes.errors import NOT_UTF8, UsageError
+from roamcheck.nodes.errors import UsageError, why_not_text
 from roamcheck.nodes.support.parsing import LimitError
 from roamcheck.nodes.support.quoting import printable
 
@@ -59,8 +59,8 @@ def _reading(name: str, limit: int) -> Iterator[Path]:
         raise FileError(f"{where}: {LimitError.of_memory()}") from None
     except FileNotFoundError, NotADirectoryError:
         raise FileError(f"{where}: no such file") from None
-    except UnicodeDecodeError:
-        raise FileError(f"{where}: {NOT_UTF8}") from None
+    except UnicodeDecodeError as error:
+        raise FileError(f"{where}: {why_not_text(error.object)}") from None
     except (OSError, ValueError) as error:
         if isinstance(error, FileError):
             raise

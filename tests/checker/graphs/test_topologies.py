@@ -1,6 +1,7 @@
 """Hunts on a user's own graph, and functions that ignore their graph."""
 
 import json
+import shutil
 from itertools import pairwise
 
 import networkx as nx
@@ -61,6 +62,17 @@ def test_a_file_is_read_as_people_save_it(read, text):
 def test_another_encoding_is_refused(read, text, encoding, tmp_path):
     with pytest.raises(UsageError, match=r"site.*save it as UTF-8"):
         read(text, encoding)
+
+
+@pytest.mark.parametrize("kind", ["gztar", "bztar", "xztar", "zip"])
+def test_a_compressed_file_is_refused(kind, tmp_path):
+    with pytest.raises(UsageError, match="unpack it"):
+        read_topology(shutil.make_archive(tmp_path / "site", kind, FOLDER, "graphs.py"))
+
+
+def test_a_table_below_json_is_refused(read):
+    with pytest.raises(UsageError, match="put # before"):
+        read('{"site": 1, "day": 2}\na,b\nb,c')
 
 
 def test_names_are_kept(read):

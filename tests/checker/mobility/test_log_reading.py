@@ -37,6 +37,7 @@ SAVED = {
     "spaces": CLEAN.replace("Hall ", "Hall").replace(",", "  "),
     "captions": "Campus Wi-Fi, first day\n\n# by the controller\n" + CLEAN + ",,\n",
     "joined files": CLEAN + CLEAN,
+    "JSON": '{"site": "a", "days": [1, 2]}\n' + CLEAN,
     "foreign titles": CLEAN.replace("time,node,broker", "Zeit,Gerät,Ort"),
     "empty broker": CLEAN.replace("OFF", ""),
     "R's empty broker": CLEAN.replace("OFF", "NA"),

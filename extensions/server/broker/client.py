@@ -46,11 +46,11 @@ class EventsLost(RoamcheckError):
     """Events for this client were lost. The client remains usable.
 
     `count` is the number that a full queue has dropped. It is 0 if the number is unknown, because
-    a broker has lost data or the client has expired.
+    a broker has lost data or was removed, or the client has expired.
     """
 
     def __init__(self, count: int) -> None:
-        unknown = "events may be lost: a broker has lost data, or this client had expired"
+        unknown = "events may be lost: a broker has lost data or left, or this client had expired"
         super().__init__(f"queue overflow: {count:,} events were dropped" if count else unknown)
         self.count = count
 
@@ -219,6 +219,11 @@ class Client:
                 await self.flush()
                 await (self._hand_over() if self._is_durable else self._unsubscribe_all())
             finally:
+                if self._session.has_finished_offline:
+                    problem = (
+                        "closed without its broker; its successor may get finished events again"
+                    )
+                    LOGGER.warning("%s: %s", self.name, problem)
                 self._is_closed = True
                 self.disconnect()
 
@@ -301,6 +306,8 @@ class Client:
             link.send(Probe(session.state.me, self._next_id()))  # only to have it acknowledged
             with suppress(BrokerError, TimeoutError):
                 await asyncio.wait_for(self._until(lambda: not link.undelivered()), self.timeout)
+            if session.taken and (link.closed.is_set() or link.undelivered()):
+                session.has_finished_offline = True  # the broker was down, but that was not known
         if session.own_events():
             await self._requeue()
         session.drop_borrowed()

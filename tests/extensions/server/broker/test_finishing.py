@@ -109,6 +109,14 @@ async def test_a_normal_close_leaves_exactly_the_unread_events(brokers, monkeypa
 
 
 @in_event_loop
+async def test_a_close_without_the_broker_warns_of_repeats(brokers, caplog):
+    await take(worker := await worker_with_events(brokers), 1)
+    await brokers.stop("b3")
+    await worker.close()
+    assert "may get finished events again" in caplog.text
+
+
+@in_event_loop
 async def test_one_task_does_not_finish_the_event_of_another(brokers):
     worker = await worker_with_events(brokers)
     await take(worker, 1)

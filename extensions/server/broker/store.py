@@ -31,7 +31,8 @@ class Store(DataFile):
     """A broker's data, and the changes that await the next commit.
 
     Its `facts` have the number of each run's last commit as `run NAME`, and each neighbour's
-    identity and mark as `peer NAME` and `mark NAME`.
+    identity and mark as `peer NAME` and `mark NAME`. For a broker that has left the peers file,
+    `removed NAME` says whether its events were `taken` over or reported as `lost`.
     """
 
     stored: ArrowBroker  # has the filters of the file; set by `with_filters`
@@ -103,6 +104,10 @@ class Store(DataFile):
     def set_fact(self, name: str, value: str) -> None:
         if value != self.facts.get(name):
             self.facts[name] = self.new_facts[name] = value
+
+    def neighbours(self) -> list[str]:
+        """Return the brokers that have ever had a link to this one."""
+        return [fact.removeprefix("peer ") for fact in self.facts if fact.startswith("peer ")]
 
     def is_new_identity(self, neighbour: str, identity: str) -> bool:
         """Remember which data a neighbour has, and return whether it had other data before."""

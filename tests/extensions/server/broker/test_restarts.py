@@ -1,5 +1,6 @@
 """What a broker has acknowledged survives its restart, and the loss of its data is reported."""
 
+import asyncio
 import os
 import sqlite3
 import stat
@@ -156,6 +157,38 @@ async def test_a_restored_backup_is_reported(brokers, witness, later_commits):
     successor = await brokers.client("b2", name="w")
     with pytest.raises(EventsLost, match="has lost data"):
         await take(successor, later_commits + 1)
+
+
+@pytest.mark.parametrize("last", ["b1", "b2"])
+@pytest.mark.parametrize("way", ["retired", "files moved late", "listed again"])
+@in_event_loop
+async def test_a_removed_broker_is_taken_over_or_reported_once(brokers, last, way):
+    brokers.start()
+    for name in "vw":
+        await (await brokers.client("b3", {"a": 1}, name=name)).close()
+    await (publisher := await brokers.client("b3")).publish({"a": 1}, "flushed")
+    await publisher.close()
+    await stop(brokers, *NAMES)
+    before, kept = brokers.path.read_text(), NAMES[: NAMES.index(last) + 1]
+    brokers.path.write_text("\n".join(before.splitlines()[: len(kept)]))
+    file = brokers.services["b3"].store.path
+    away = file if way == "retired" else file.move_into(brokers.path.parent)
+    for _ in range(2):
+        brokers.start(*kept)
+        await (await brokers.client(last)).close()
+        await stop(brokers, *kept)
+    away.rename(file)
+    if way == "listed again":
+        brokers.path.write_text(before)
+    brokers.start(*(NAMES if way == "listed again" else kept))
+    for name in "vw":
+        subscriber = await brokers.client("b1", name=name)
+        await subscriber.wait_for_brokers()
+        news = await asyncio.gather(
+            *[take(subscriber, 1) for _ in subscriber._session.inbox.events], return_exceptions=True
+        )
+        assert ["flushed"] in news
+        assert sum(isinstance(each, EventsLost) for each in news) == len(news) - 1 == (away != file)
 
 
 @in_event_loop

@@ -58,7 +58,7 @@ def parts(value: Sealed) -> dict[str, Any]:
 
 
 def observed_operation(name: str) -> Callable[..., Any]:
-    """Return the special method `name` of `Sealed`, which refuses unless a guard is its caller."""
+    """Return the special method `name` of `Sealed`, which reports a use, except by a guard."""
 
     def operate(self: Sealed, *arguments: Any) -> Any:
         if name in ("__eq__", "__ne__") and arguments[0] is self:
@@ -70,7 +70,7 @@ def observed_operation(name: str) -> Callable[..., Any]:
         is_guard = module.startswith("roamcheck.") and module.endswith(GUARDS)
         if is_guard or (name == "__getattribute__" and arguments[0] == "without"):
             return getattr(tuple, name)(self, *arguments)
-        parts(self)["seal"].refuse(f"reads `{parts(self)['field']}`")
+        parts(self)["seal"].report(f"reads `{parts(self)['field']}`")
 
     return operate
 
@@ -84,7 +84,7 @@ def layer_fields(value: object) -> tuple[str, ...]:
 
 
 class Seal:
-    """The context of one call. It remembers a refusal, since the variant may catch the error."""
+    """The context of one call. It remembers a use, since the variant may catch the error."""
 
     error: LinkLayerUsed | None = None
 
@@ -95,7 +95,7 @@ class Seal:
         if self.error is not None:
             raise self.error from None
 
-    def refuse(self, use: str) -> NoReturn:
+    def report(self, use: str) -> NoReturn:
         self.error = self.error or LinkLayerUsed(f"the variant {use}")
         raise self.error
 
@@ -108,7 +108,7 @@ class Seal:
         if isinstance(value, Net):
             value = replace(value, nodes={n: self.sealed(node) for n, node in value.nodes.items()})
         elif hasattr(value, "__post_init__") and replace(value) != value:
-            self.refuse("changes a node whenever the link layer copies it")
+            self.report("changes a node whenever the link layer copies it")
         marks = {name: Sealed() for name in layer_fields(value)}
         for name, mark in marks.items():
             parts(mark).update(seal=self, field=name, closed=set())
@@ -136,20 +136,20 @@ def react_sealed(node: Party[Any], event: str, arguments: tuple[Any, ...], may_c
             return result
         for to, message in (send for send in sends if isinstance(send, tuple)):
             if isinstance(message, LINK_LAYER):
-                seal.refuse("sends a frame or an ACK")
+                seal.report("sends a frame or an ACK")
             if to in node.family.publishers:
-                seal.refuse("sends to a publisher, which has a channel only for ACKs")
+                seal.report("sends to a publisher, which has a channel only for ACKs")
             # In a crash that link fails too, and its frames would return in another order.
             is_rerouted = event == "link_down" and node.family.protocol.carries_event(message)
             if is_rerouted and may_crash and after.linked(to):
-                seal.refuse("sends an event in on_link_down, and its broker may crash")
+                seal.report("sends an event in on_link_down, and its broker may crash")
         is_broker = isinstance(node.own, Broker)
         # A link has frames only while its node lists it, and starts again if its line is dropped.
         opened = {arguments[0]} if event in ("link_up", "opened") else set()
         closed = {arguments[0]} if event == "link_down" and is_broker else set()
         links = set() if event == "restart" else (node.links | opened) - closed
         if is_broker and after.links != links:
-            seal.refuse("changes a broker's links")
+            seal.report("changes a broker's links")
         restored = {name: getattr(node.own, name) for name in layer_fields(node.own)}
         for name in restored.keys() - {"link_end"}:  # no variant can write a client's end
             value = getattr(after.own, name)
@@ -158,7 +158,7 @@ def react_sealed(node: Party[Any], event: str, arguments: tuple[Any, ...], may_c
             else:
                 is_kept = event == "restart" and not value
             if not is_kept:
-                seal.refuse(f"writes `{name}`")
+                seal.report(f"writes `{name}`")
         return after.with_own(replace(after.own, **restored)), sends
 
 
@@ -168,7 +168,7 @@ def sealed_behaviour(acts: Behaviour) -> Behaviour:
     def change(*arguments: Any) -> Broker:
         broker = acts.change(*arguments)  # no frame has been sent yet, so a read is harmless
         if broker.all_lines():
-            Seal().refuse("starts with frames")
+            Seal().report("starts with frames")
         return broker
 
     def timers(table: Any) -> dict[str, Any]:

@@ -27,6 +27,7 @@ from roamcheck.checker.papers.coverage.line_tags import (
 from roamcheck.checker.support.html import escape, prose
 from roamcheck.checker.support.storage.writing import write_file
 from roamcheck.checker.support.text import format_ranges, plural
+from roamcheck.checker.sweeps.report.summaries.places import UNKNOWN_FILE
 from roamcheck.checker.sweeps.report.summary import trace_name
 from roamcheck.checker.sweeps.report.wording import overview
 from roamcheck.checker.sweeps.report.wording.overview import Row
@@ -142,6 +143,8 @@ def drawing(cause: Row, text: str, model: str | None, obstacles: list[str]) -> t
         sentence = failure_text(cause)
         trace = f'<p class="over">{prose(view)}</p>{recorded_steps(text)}'
     else:
+        if cause.get("local_file") == UNKNOWN_FILE:
+            cause["local_file"] = model  # it has replayed the trace
         sentence = view.sentence or failure_text(cause)
         explanation = page.sentence_markup(view, view.detail)
         detail = f'<p class="detail">{explanation} {escape(critical_step(view))}</p>'

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from operator import attrgetter
+from pathlib import Path
 from typing import NamedTuple
 
 from roamcheck.checker.counterexamples.traces.news import grouped
@@ -13,6 +14,8 @@ from roamcheck.checker.support.html import escape, prose
 from roamcheck.checker.support.storage.files import FileError, read_text
 from roamcheck.checker.support.text import plural, shell_command
 from roamcheck.checker.sweeps.comparison.result import Change, Comparison
+from roamcheck.checker.sweeps.comparison.verdict import as_argument
+from roamcheck.checker.sweeps.stores.locations import path_between
 
 from .causes import drawing
 from .page import folded, note, paragraphs, report_page, table, text_table
@@ -22,8 +25,14 @@ from .page import folded, note, paragraphs, report_page, table, text_table
 MAX_DRAWN = 4
 
 
-def render_comparison(result: Comparison, figures: Sequence[Sequence[str]], svg: str) -> str:
-    """Return the page. `figures` begins with its columns' names, and `svg` may be empty."""
+def render_comparison(
+    result: Comparison, figures: Sequence[Sequence[str]], svg: str, out: Path
+) -> str:
+    """Return the page for the folder `out`.
+
+    `figures` begins with its columns' names, and `svg` may be empty.
+    """
+    home = out.resolve().parent  # paths start here, so that they hold in a copy of the study
     broken = Section("broken", "Breaks", result.broken, result.protocol, result.base)
     unpromised = Section(
         "unpromised", "Breaks, but not promised", result.unpromised, result.protocol
@@ -32,9 +41,9 @@ def render_comparison(result: Comparison, figures: Sequence[Sequence[str]], svg:
     lacks = ", ".join(result.unsupported)
     lacks = lacks and f"<p>Moves that only {escape(f'{result.base} supports: {lacks}')}.</p>"
     sections = {
-        "Broken": broken.render(),
-        "Not promised, but holds for the base": unpromised.render(),
-        "Fixed": fixed.render(),
+        "Broken": broken.render(home),
+        "Not promised, but holds for the base": unpromised.render(home),
+        "Fixed": fixed.render(home),
         "Never ran": "".join(map(note, result.unreached)),
         "Limits": paragraphs(limits(result)),
         "Warnings": "".join(map(note, result.warnings)),
@@ -54,6 +63,7 @@ def render_comparison(result: Comparison, figures: Sequence[Sequence[str]], svg:
     if rows := [*broken.overview(), *unpromised.overview(), *fixed.overview()]:
         top += table(["", "property", "scenarios", "such as"], rows, is_whole=True)
         top += note("A fixed or broken scenario counts for one property, but may concern more.")
+        top += note(f"Run the commands in the folder that contains {out.resolve().name}.")
     if result.measures:
         intervals = note(
             f"A difference is {result.protocol} minus {result.base}, ± its 95% margin."
@@ -105,23 +115,27 @@ class Section(NamedTuple):
             names = escape(some_of([each.scenario for each in group]))
             yield [f'<b class="{self.key}">{self.verb}</b>', link, f"{len(group):,}", names]
 
-    def render(self) -> str:
+    def render(self, home: Path) -> str:
         """Return the entries by property. Each property's first trace is unfolded."""
         parts = []
         for anchor, group in self.groups():
-            items = [self.item(change, number) for number, change in enumerate(group)]
+            items = [self.item(change, number, home) for number, change in enumerate(group)]
             heading = f'<h3 id="{anchor}">{escape(group[0].property)}</h3>'
             parts.append(heading + folded(items, len(items), "".join))
         return "".join(parts)
 
-    def item(self, change: Change, number: int) -> str:
+    def item(self, change: Change, number: int, home: Path) -> str:
         fact = f"{self.violator} violates {change.property} in {plural(change.length, 'step')}"
         if self.base and change.base_violates:
             fact += f"; {self.base} violates {', '.join(change.base_violates)} under some schedule"
         heading = f"<b>{escape(change.scenario)}</b>: {escape(fact)}"
         heading += f"<small>{prose(change.description)}</small>"
         trace = drawn(change) if number < MAX_DRAWN else note("To draw this trace, add --open:")
-        command = escape(shell_command("roamcheck", *change.replay))
+        words = (
+            as_argument(path_between(home, word)) if before in ("replay", "--protocol") else word
+            for before, word in pairwise(("", *change.replay))
+        )
+        command = escape(shell_command("roamcheck", *words))
         state = " open" if number == 0 else ""
         content = f"<summary>{heading}</summary>{trace}<code>{command}</code>"
         return f'<details class="cause"{state}>{content}</details>'

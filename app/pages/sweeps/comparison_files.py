@@ -41,7 +41,7 @@ def write_files(result: Comparison, folder: Path) -> list[Path]:
     svg = ""
     with suppress(EngineSetupError):  # `write_exhibits` has said why there is no figure
         svg = inline_svg(plot) if result.measures else ""
-    write_generated(folder / "compare.html", render_comparison(result, table, svg))
+    write_generated(folder / "compare.html", render_comparison(result, table, svg, folder))
     return [folder / "compare.html", *paths]
 
 

@@ -6,7 +6,8 @@ random search follows for each seed.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+import os
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import chain, count
@@ -14,6 +15,8 @@ from math import inf
 from time import monotonic, time
 from typing import Any
 
+from roamcheck.checker.core.loading.projects import FILE_TARGET
+from roamcheck.checker.papers.variants.variant import Variant
 from roamcheck.checker.probability.analysis import validate
 from roamcheck.checker.probability.rates import Loss, format_loss
 from roamcheck.checker.support.options import EngineOptions
@@ -37,6 +40,13 @@ NETWORK, SCENARIOS, PROBABILITY = "network", "scenarios", "probability"
 SECONDS_PER_SEARCH, SECONDS_PER_STEP = 0.01, 1e-5
 
 
+def python_files(targets: Iterable[object]) -> list[str]:
+    """Return the files of the models and variants among `targets`, without a ":NAME"."""
+    names = (each.file if isinstance(each, Variant) else each for each in targets)
+    paths = (os.fspath(name) for name in names if isinstance(name, str | os.PathLike))
+    return [match[1] for match in map(FILE_TARGET.fullmatch, paths) if match]
+
+
 @dataclass(frozen=True)
 class SweepPlan:
     """Everything that is needed to run a sweep."""
@@ -48,6 +58,7 @@ class SweepPlan:
     execute: JobFunction
     notes: Sequence[str] = field(default=(), kw_only=True)  # printed before the results
     gate: Gate = field(default_factory=Gate, kw_only=True)
+    files: Sequence[str] = field(default=(), kw_only=True)  # of the models and variants
 
     def prepare(self, store: Store, resume: bool) -> None:
         """Claim the store for this sweep, or verify that it can be resumed. Raises FileError."""
@@ -58,7 +69,7 @@ class SweepPlan:
             settings=[*self.search_settings()],
             seed_stop=max((each.stop for each in ranges), default=0),
         )
-        record |= gate_record(self.gate)
+        record |= gate_record(self.gate) | {"files": self.files}
         store.prepare(self.kind, self.asked, len(self.jobs), resume, planned=planned, **record)
         store.hypothesis = record.get(HYPOTHESIS)
         if not resume:

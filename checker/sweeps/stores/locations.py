@@ -9,9 +9,17 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from roamcheck.checker.support.storage.files import FileError
+from roamcheck.checker.support.windows import relative_path
 from roamcheck.nodes.support.quoting import printable
 
 URI = re.compile(r"([A-Za-z][A-Za-z0-9+.-]+):(?=/)(?://([^/]*))?(.*)", re.DOTALL)
+
+
+def path_between(start: str | Path, path: str) -> str:
+    """Return the relative path that leads from the folder `start` to `path`."""
+    # The system resolves ".." after a symbolic link, but `relpath` would cancel it first.
+    folder, name = os.path.split(path)
+    return relative_path(os.path.join(os.path.realpath(folder), name), os.path.realpath(start))
 
 
 def parse_location(out: str | os.PathLike[str]) -> Path | str:

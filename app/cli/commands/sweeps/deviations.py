@@ -25,13 +25,14 @@ from roamcheck.checker.support.storage.jsonlines import parse_object
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.plans.gating import GateFacts, gated_row
 from roamcheck.checker.sweeps.report.summaries.kinds import DeviationSummary
-from roamcheck.checker.sweeps.report.summaries.places import local_target, source_folders
+from roamcheck.checker.sweeps.report.summaries.places import local_target
 from roamcheck.checker.sweeps.report.summaries.verdict import SweepVerdict
 from roamcheck.checker.sweeps.report.wording.endings import required_failures, sweep_ending
 from roamcheck.checker.sweeps.report.wording.limits import stored_facts
 from roamcheck.checker.sweeps.runners.answers import ANSWERS, stored_conclusion
 from roamcheck.checker.sweeps.runners.pipeline import sweep_session
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
+from roamcheck.checker.sweeps.stores.locations import path_between
 from roamcheck.checker.sweeps.stores.storage import Store, open_store, parse_location
 from roamcheck.checker.sweeps.stores.store import DEVIATIONS
 from roamcheck.checker.verdicts.ending import Command, Ending, Word
@@ -107,6 +108,9 @@ def print_deviations(
     try:
         if conclusion is not None:
             conclusion = gated_conclusion(conclusion, verdict.gate)
+            conclusion["traces"] = [
+                path and local_trace(folder, path) for path in conclusion["traces"]
+            ]
         lines.add({**summary, "result": conclusion and conclusion["result"]})
         lines.close()
         ending = sweep_ending(verdict)
@@ -137,22 +141,25 @@ def gated_conclusion(conclusion: dict[str, Any], gate: Gate) -> dict[str, Any]:
     return conclusion | {"result": result, "rows": rows}
 
 
+def local_trace(folder: str, saved: str) -> str:
+    """Return the path from here to a trace in the sweep's folder, which may have moved since."""
+    return path_between(".", f"{parse_location(folder)}/traces/{Path(saved).name}")
+
+
 def replay_commands(
     folder: str, conclusion: dict[str, Any], verdict: SweepVerdict
 ) -> list[Command]:
-    """Return a `replay` command for each violation whose trace file exists.
-
-    The stored paths are relative to the folder in which the sweep was started.
-    """
+    """Return a `replay` command for each violation whose trace file exists."""
     location = parse_location(folder)
-    folders = source_folders(LocalStore(location)) if isinstance(location, Path) else ["."]
+    if not isinstance(location, Path):  # a sweep on a cluster saves no traces
+        return []
     result = conclusion["result"]
     traces = dict(zip(result["properties"], conclusion["traces"], strict=False))
     commands = []
     for failure in required_failures(verdict):
         if traces.get(failure.name) and result["file"]:
-            trace = local_target(traces[failure.name], folders)
-            model = local_target(result["file"], folders)
+            trace = traces[failure.name]
+            model = local_target(result["file"], LocalStore(location))
             if Path(trace).is_file():
                 commands.append(Command.of("replay", trace, "--model", model, "--open"))
     return commands

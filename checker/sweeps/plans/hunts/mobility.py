@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from os import PathLike
+from os.path import abspath, commonpath
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +16,20 @@ from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.support.quoting import printable, show
 
 from .delivery import SIZE_LIMITS
+
+
+def named_logs(paths: Sequence[Any]) -> list[dict[str, Any]]:
+    """Return the `logged_bounds` of each path, with its name as "mobility". Raises UsageError.
+
+    A name leaves out the folders that all paths share. So it is the same in a copy of the study,
+    and from any working directory.
+    """
+    logged = [*map(logged_bounds, paths)]
+    places = [Path(abspath(path)) for path in paths]
+    for bounds, place in zip(logged, places, strict=True):
+        shared = commonpath(each.parent for each in places if each.drive == place.drive)
+        bounds["mobility"] = printable(place.relative_to(shared).as_posix())
+    return logged
 
 
 def logged_bounds(path: object) -> dict[str, Any]:
@@ -36,7 +51,6 @@ def logged_bounds(path: object) -> dict[str, Any]:
     return {
         **{name: range(min(counts), max(counts) + 1) for name, counts in sizes.items()},
         "kinds": sorted(kinds) or None,
-        "mobility": printable(str(Path(path))),
         "files": [printable(file.name) for file in logs],
         "timelines": (*logs.values(),),
     }

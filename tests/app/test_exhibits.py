@@ -3,6 +3,7 @@
 import csv
 import sys
 from dataclasses import replace
+from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
@@ -103,6 +104,6 @@ def test_only_the_first_traces_are_drawn_and_each_has_its_command(tmp_path):
     roamcheck("check", "client-then-broker", "--property=delivered", cwd=tmp_path)
     trace = str(next(tmp_path.rglob("*.jsonl")))
     change = Change("mine", False, "delivered", 9, "two moves", trace, ("replay", trace))
-    html = Section("broken", "Breaks", [change] * (MAX_DRAWN + 2), "mft-pubsub").render()
+    html = Section("broken", "Breaks", [change] * (MAX_DRAWN + 2), "mft-pubsub").render(Path())
     assert html.count('class="chart"') == MAX_DRAWN
     assert html.count("roamcheck replay") == MAX_DRAWN + 2

@@ -70,4 +70,6 @@ def report_json(location, *options, master="none"):
     assert result.stdout, result.stderr
     record = json.loads(result.stdout)
     assert result.returncode == record["exit_code"], result.stderr
+    for cause in record.get("causes", ()):
+        cause.pop("local_file", None)  # it differs in a sweep that was copied without its model
     return record

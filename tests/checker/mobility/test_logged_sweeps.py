@@ -80,6 +80,6 @@ def test_python_takes_paths_as_the_command_does(tmp_path):
         return plan_of(ask("sweep", [], {"mobility": mobility, "hop": 1, "loss": 0})).asked
 
     assert asked(log) == asked([str(log)])
-    assert asked(log)["mobility"] == {str(log): {"logs": ["a.csv"], "draws_trees": True}}
+    assert asked(log)["mobility"] == {"a.csv": {"logs": ["a.csv"], "draws_trees": True}}
     with pytest.raises(UsageError, match="expected the path"):
         asked(3)

@@ -147,7 +147,7 @@ def test_what_a_variant_breaks_comes_first_and_needs_none_of_its_code(tmp_path):
     )
     assert "pass --model" in (tmp_path / "page.html").read_text()
     hidden.rename(tmp_path / "sub/mine.py")
-    assert run_first_command(text, tmp_path).returncode == 0
+    assert run_first_command(text.replace("FILE.py", "sub/mine.py"), tmp_path).returncode == 0
 
 
 def test_a_mutant_has_a_scenario_instead_of_a_trace(tmp_path):

@@ -48,7 +48,7 @@ def candidates(file: str, store: Store) -> list[Path]:
     directory = Path(str(manifest.get(DIRECTORY) or Path.cwd()))
     files = manifest.get(FILES)
     recorded = folder / str(files[file]) if isinstance(files, dict) and file in files else None
-    if not directory.is_absolute():
+    if FILES in manifest and not directory.is_absolute():
         return [recorded or folder / directory / file]
     # The sweep is on a cluster, or is older than version 14. If it lies outside the directory in
     # which it ran, it may be a copy. So prefer the folders above it.

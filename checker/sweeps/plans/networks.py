@@ -203,7 +203,10 @@ def plan_network(
         libraries=libraries,
         late_start_note=late_start_note,
     )
-    jobs = JobList(grid_jobs(signature(asked), combinations, worlds, len(models)))
+    digest = signature(
+        asked | {"--world": []}
+    )  # a key has only its own world, so more can be added
+    jobs = JobList(grid_jobs(digest, combinations, worlds, len(models)))
     return SweepPlan(
         kind=NETWORK, asked=asked, jobs=jobs, limits=limits, execute=checker, notes=notes
     )

@@ -32,6 +32,7 @@ class PlannedJobs(TypedDict, total=False):
 
     keys: list[str]  # of the exhaustive checks, or of a hunt's configurations
     settings: list[object]  # the options that are hashed into each seed's key
+    seeds: int  # how many seeds the latest run has requested for each configuration
     seed_stop: int  # one more than the highest seed that this sweep has ever requested
 
 

@@ -30,6 +30,7 @@ from roamcheck.checker.sweeps.stores.store import HUNT as HUNT
 from roamcheck.checker.verdicts.gate import Gate
 from roamcheck.nodes.errors import RoamcheckError
 
+from .added_values import add_values
 from .configurations import judge_rows
 from .provenance import PlannedJobs, require_own_rows
 from .results import json_results
@@ -67,9 +68,13 @@ class SweepPlan:
         planned = PlannedJobs(
             keys=[job.key for job in self.jobs],
             settings=[*self.search_settings()],
+            seeds=record.get(SEEDS, 0),
             seed_stop=max((each.stop for each in ranges), default=0),
         )
         record |= gate_record(self.gate) | {"files": self.files}
+        if resume:
+            paired = getattr(self.execute, "paired_seeds", {})  # only a `HuntWorker` has them
+            add_values(store, self.kind, self.asked, self.jobs, planned["settings"], paired)
         store.prepare(self.kind, self.asked, len(self.jobs), resume, planned=planned, **record)
         store.hypothesis = record.get(HYPOTHESIS)
         if not resume:

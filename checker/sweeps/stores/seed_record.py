@@ -52,10 +52,12 @@ def planned_seeds(manifest: Mapping[str, Any]) -> int | None:
 def stopped_note(manifest: Mapping[str, Any], runs: int, stored: int, configurations: int) -> str:
     """Return a note if `--seconds` ended the sweep before all requested runs, or else "".
 
-    The time limit lowers the manifest's `seeds`, but `seed_stop` still shows what was requested.
+    The time limit lowers the manifest's `seeds`, but `planned` still shows what was requested.
     `stored` also counts the seeds that ended in an error: they had their time, but are no runs.
     """
-    seeds = (manifest.get("planned") or {}).get("seed_stop", 0) - manifest["asked"].get("seed", 0)
+    planned = manifest.get("planned") or {}
+    # Earlier releases have only `seed_stop`, which a resume with fewer seeds does not lower.
+    seeds = planned.get(SEEDS, planned.get("seed_stop", 0) - manifest["asked"].get("seed", 0))
     requested = seeds * configurations
     if seeds <= (planned_seeds(manifest) or seeds) or stored >= requested:
         return ""

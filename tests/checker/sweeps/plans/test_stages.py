@@ -187,6 +187,8 @@ def test_a_stopped_sweep_counts_the_requested_seeds(tmp_path, time_for, words, r
     assert done.returncode == code
     assert says in done.stdout
     assert says in roamcheck("report", tmp_path).stdout
+    fewer = roamcheck("sweep", *words, "--seed=7", "--seeds=1", *options[3:], "--resume")
+    assert (fewer.returncode, "time was up" in fewer.stdout) == (0, False)
 
 
 def test_a_seed_with_an_error_is_no_run_of_a_stopped_sweep(tmp_path, time_for, monkeypatch):

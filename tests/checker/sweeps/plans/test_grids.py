@@ -266,7 +266,7 @@ def test_other_kinds_of_sweep_refuse_a_repeated_flag(kind, repeated):
 def test_a_grid_is_resumed_only_with_the_same_cells(kind):
     options = f"--protocol={REPAIR} --moves=2 {kind}"
     sweep(f"{options} --brokers=2,3 --seeds=1")
-    for brokers in "2", "2,4", "3,2", "2,4", "2-3":
+    for brokers in "2", "2,4", "3,2", "2-3":
         assert sweep(f"{options} --brokers={brokers} --seeds=1 --resume").returncode == 2
     sweep(f"{options} --brokers=2 --brokers=3 --seeds=2 --resume")
     sweep(f"{options} --brokers=2,3 --seeds=2", "whole")

@@ -31,12 +31,16 @@ ROW_WIDTH = 66  # the columns left for a row's text, beside its label
 @click.command(
     cls=QuestionCommand,
     everyday="--out --base --scenarios --seeds --seconds --resume --master --accept --json",
-    epilog="Example: roamcheck compare mine.py --out mine.d",
 )
 @click.argument("protocol")
 @debug_option
 def compare(protocol: str, **flags: Any) -> None:
     """Say what a variant fixes, breaks and costs, against its base.
+
+    \b
+    Examples:
+      roamcheck init mine.py --variant alg6
+      roamcheck compare mine.py --out mine.d
 
     PROTOCOL is a variant's FILE.py, or one of `roamcheck list protocols`. --out is required.
 

@@ -58,10 +58,7 @@ class ProbabilityCommand(click.Command):
             raise click.UsageError(f"{flag} {why}", context) from None
 
 
-@click.command(
-    cls=ProbabilityCommand,
-    epilog="Example: roamcheck probability protocol.py --loss 0.01 --at-most 1e-4",
-)
+@click.command(cls=ProbabilityCommand)
 @click.argument("targets", nargs=-1, required=True, metavar="MODEL…")
 @click.option(
     "--loss",
@@ -130,6 +127,11 @@ def probability(
     **options: Any,
 ) -> None:
     """Compute the probability that each property is violated, if messages are lost at random.
+
+    \b
+    Examples:
+      roamcheck init protocol.py
+      roamcheck probability protocol.py --loss 0.01 --at-most 1e-4
 
     Each message is lost independently; this replaces the model's budget of losses. The order of
     steps, the moves and the other faults have no probabilities, so the result is a range: min is

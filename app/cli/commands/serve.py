@@ -60,7 +60,7 @@ NO_SECRET = (
 MODEL_OPTIONS = ("protocol", "readings", "reading", "mutant", "given", "stubs", "log")
 
 
-@click.command(epilog="Example: roamcheck serve broker-migration b1 --peers peers.toml")
+@click.command()
 @click.argument("name", metavar="MODEL")
 @click.argument("node", metavar="NODE")
 @click.option(
@@ -93,6 +93,11 @@ def serve(
     json_to: str | None,
 ) -> None:
     """Run one NODE of a MODEL until it is interrupted.
+
+    \b
+    Examples:
+      echo 'b1 = "127.0.0.1:7001"' > peers.toml
+      roamcheck serve mft-pubsub-r b1 --peers peers.toml
 
     Once all nodes are up, `roamcheck run MODEL --peers FILE` plays the moves and faults. A client
     in any language can connect, send {"hello": "s1"}, and then one JSON message per line.

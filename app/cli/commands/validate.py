@@ -21,7 +21,7 @@ from roamcheck.checker.support.storage.outputs import keeping_verdict
 from roamcheck.nodes.errors import RoamcheckError
 
 
-@click.command(epilog="Example: roamcheck validate runs.d/0003 --tell")
+@click.command()
 @click.argument("logs", metavar="LOGS")
 @click.option(
     "--of",
@@ -48,6 +48,11 @@ def validate(
     json_to: str | None,
 ) -> None:
     """Check that the logs in a folder are a run of the model.
+
+    \b
+    Examples:
+      roamcheck run broker-migration-publish --seeds 1 --logs runs.d
+      roamcheck validate runs.d/0000 --tell
 
     LOGS holds one NODE.ndjson per node, with a JSON line for each event. An implementation in any
     language can write them.

@@ -43,7 +43,8 @@ class GraphFinding(Finding):
     graph: Graph
     moves: int  # the number of moves and faults in the trace
     check_options: tuple[str, ...]  # the options with which `check` looks for a shortest trace
-    has_bursts: bool = False  # whether the run had raised bounds, which are too large for `check`
+    # Why the run exceeds the usual bounds, if it does: "bursts", or such as "subscribers=3".
+    excess: str = ""
     takes_graph: bool = True  # whether the model's function has a `graph` parameter
 
     def priority(self) -> tuple[bool, int, int, int]:
@@ -56,8 +57,8 @@ class GraphFinding(Finding):
         found = plural(self.discovery.length, "step")
         if self.takes_graph:
             found = f"{plural(self.found_size, 'node')}, {found}"
-        if self.has_bursts:  # explains why the trace exceeds the usual bounds
-            found += ", with bursts"
+        if self.excess:
+            found += f", with {self.excess}"
         size = len(self.graph) if self.takes_graph else self.found_size
         return f"seed {self.seed} ({found}){self.shrunk_sizes(size, 'node')}"
 
@@ -87,7 +88,7 @@ class GraphFinding(Finding):
         """
         system = self.result.system
         assert isinstance(system, NetworkSystem)
-        return self.seed is None or (system.network.latency is None and not self.has_bursts)
+        return self.seed is None or (system.network.latency is None and not self.excess)
 
     def check_command(self) -> list[str]:
         target = self.result.system.trace_files.required_target

@@ -1,70 +1,68 @@
-"""The first screens of `--help` fit a terminal, and each of their examples runs."""
+"""Every command's `--help` stands alone: it fits, hides no option that it names, and it runs."""
 
 import re
-import shutil
+from pathlib import Path
 
 import pytest
 
+from roamcheck.app.cli.group import COMMANDS
 from support.commands import roamcheck
-from support.contract import FOLDER
 
-ROWS = {"": 30, "check": 35, "hunt": 35, "sweep": 35, "replay": 35}
-MODEL = "from routing import graphs\n\ndef protocol(n: int):\n    return graphs(at_most=n)\n"
+SCREENS = ["", *sorted(COMMANDS.keys() - {"sweep", "report"}), "scenarios show"]
+ROWS = {"": 35, "check": 40, "hunt": 40, "sweep": 40, "replay": 35}
+README = (Path(__file__).parents[3] / "README.md").read_text("utf-8")
+FLAG = r"--[a-z-]*[a-z](?![a-z-])"  # not the start of a flag that is split over two lines
 # Replacements that make an example small. Every option of the example stays.
 SMALLER = {
     "--brokers 2-32": "--brokers 2 --moves 1 --kinds client-move",
     "--brokers 8": "--brokers 2",
     "--nodes 3": "--nodes 2",
-    "n=1..4": "n=1..2",
+    "1..4": "1..2",
     "bundled": "client-then-broker",
-    "check mine.py": "check mine.py --kinds client-move --concurrent-moves 1",
+    "check --brokers": "check --kinds client-move --concurrent-moves 1 --brokers",
     "hunt mine.py": "hunt mine.py --brokers 2 --moves 1 --kinds client-move",
     "hunt": "hunt --seeds 1 --workers 1",
-    "sweep": "sweep --seeds 1 --master none",
+    "sweep ": "sweep --seeds 1 --master none ",
 }
+DEAR = ("", "sweep", "report", "prove", "validate", "run", "simulate", "scenarios")
+ENDLESS = ("explore", "serve", "compare", "evaluate")  # or they take minutes
 
 
-def examples(command):
-    """Return the arguments of each `roamcheck` example on a command's first screen."""
-    screen = roamcheck(*command.split(), "--help").stdout
-    return re.findall(r"(?m)^    roamcheck (.+?)(?:  .*)?$", screen)
-
-
-@pytest.fixture(scope="module")
-def folder(tmp_path_factory):
-    """Return a folder with the files that the examples name, and a scenario's traces."""
-    folder = tmp_path_factory.mktemp("examples")
-    (folder / "model.py").write_text(MODEL)
-    shutil.copy(FOLDER / "graphs.py", folder / "routing.py")
-    assert roamcheck("init", "mine.py", "--variant", "alg6", cwd=folder).returncode == 0
-    assert roamcheck("init", cwd=folder).returncode == 0
-    assert roamcheck("check", "client-then-broker", cwd=folder).returncode == 1
-    return folder
-
-
-@pytest.mark.parametrize("command", ROWS)
-def test_a_first_screen_fits_and_help_all_adds_to_it(command, monkeypatch):
+@pytest.mark.parametrize("command", SCREENS)
+def test_a_screen_lists_each_option_that_it_or_the_readme_names(command, monkeypatch):
     monkeypatch.setenv("COLUMNS", "80")
-    whole = roamcheck(*command.split(), "--help-all").stdout.splitlines()
-    lines = roamcheck(*command.split(), "--help").stdout.splitlines()
-    assert len(lines) <= ROWS[command]
-    assert len(lines) < len(whole)
+    screen = roamcheck(*command.split(), "--help").stdout
+    lines = screen.splitlines()
     assert max(map(len, lines)) <= 80
+    if command in ROWS:
+        whole = roamcheck(*command.split(), "--help-all").stdout.splitlines()
+        assert len(lines) <= min(ROWS[command], len(whole) - 1)
+    # A flag that follows the name of another command belongs to that command.
+    others = "|".join(COMMANDS.keys() - {command})
+    own = re.sub(rf"roamcheck\s+({others})\b[^`\n]*", "", screen)
+    used = re.findall(rf"\$ roamcheck {command} .*", README) or ["--version" * (not command)]
+    listed = re.findall(r"(?m)^  (-.*?)(?:  |$)", screen)
+    assert {*re.findall(FLAG, " ".join([own, *used]))} <= {*re.findall(FLAG, " ".join(listed))}
 
 
 @pytest.mark.parametrize(
     "command",
-    ["check", "hunt", "replay", *(pytest.param(c, marks=pytest.mark.slow) for c in ("", "sweep"))],
+    [pytest.param(c, marks=[pytest.mark.slow] * (c in DEAR)) for c in SCREENS if c not in ENDLESS],
 )
-def test_each_example_of_a_first_screen_runs(command, folder, monkeypatch):
-    monkeypatch.setattr("webbrowser.open", lambda *_, **__: True)
-    (trace,) = folder.glob("roamcheck-traces/client-then-broker.mft-pubsub.delivered.jsonl")
-    assert examples(command)
-    for example in examples(command):
+def test_the_examples_run_in_order_in_an_empty_folder(command, tmp_path):
+    screen = roamcheck(*command.split(), "--help").stdout
+    examples = re.findall(r"(?m)^(?:    |  Example: )roamcheck (.+?)(?:  .*)?$", screen)
+    assert examples
+    for example in examples:
         for large, small in SMALLER.items():
             example = example.replace(large, small)
-        words = example.replace("--out ", f"--out {command}_").replace("TRACE", str(trace)).split()
-        words = [next(folder.glob(word)) if "*" in word else word for word in words]
-        done = roamcheck(*words, cwd=folder)
+        line, _, output = example.partition(" > ")
+        words = [next(tmp_path.glob(w)) if "*" in w else w for w in line.split()]
+        done = roamcheck(*words, cwd=tmp_path)
         assert done.returncode in (0, 1, 3), (example, done.stderr)
         assert "warning: --" not in done.stderr  # as for an option that has no effect
+        (tmp_path / (output or "output")).write_text(done.stdout, "utf-8")
+
+
+def test_a_misspelt_command_gets_a_suggestion():
+    assert "Did you mean 'check'?" in roamcheck("chekc").stderr

@@ -87,8 +87,8 @@ def test_a_lasso_goes_round_once_and_is_called_terminates(nodes):
 def test_a_larger_run_is_shown_with_its_true_sizes_and_without_the_usual_bounds():
     result = hunt(spooling, params={"brokers": 1}, examples=60, first=True, workers=1)
     block = flat(closing_text(result.ending()))
-    assert "steps, with subscribers=" in block  # the run repeats no move, so it has no burst
-    assert ("FIFO" in block, "events" in block, "each run" in block) == (False, False, False)
+    assert re.search(r"steps, with events=\d+, moves=", block)  # drawn bounds are no burst
+    assert ("FIFO" in block, " events " in block, "each run" in block) == (False, False, False)
 
     # Only what became smaller is called shrunk.
     finding = result.findings[0]

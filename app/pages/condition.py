@@ -1,4 +1,7 @@
-"""Evaluate the conditions that a user types to find a state in the browser (`roamcheck explore`).
+"""Evaluate what a user types to find a state in the browser (`roamcheck explore`).
+
+Plain text, such as `via b3`, is looked up in the panels that the page shows for the nodes. A
+condition is a Python expression, and reads only the fields that the nodes store.
 
 A small AST interpreter allows only node names, fields, indexing, comparisons, `and`, `or`, `not`,
 `in` and `len`, so a condition cannot run code:
@@ -8,7 +11,8 @@ A small AST interpreter allows only node names, fields, indexing, comparisons, `
 A part of a condition may have no value in one state, and a value in another: a list grows, or a
 handler adds a field. So such a part counts as false, and is reported as a mistake only if it has a
 value in none of the states that were tried. `and` and `or` evaluate all their operands, so that no
-mistake hides behind another operand.
+mistake hides behind another operand. A literal that equals nothing in those states may be misspelt,
+so it is reported with the values that it was compared with.
 """
 
 from __future__ import annotations
@@ -17,20 +21,19 @@ import ast
 import operator
 import re
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from enum import Enum
-from itertools import islice
-from types import ModuleType, NoneType
+from types import ModuleType
 from typing import Any
 
-from roamcheck.checker.papers.presenter.changes import node_table
 from roamcheck.checker.support.text import truncate
 from roamcheck.nodes.errors import UsageError
+from roamcheck.nodes.masking import masked
 from roamcheck.nodes.values.identity import attributes
-from roamcheck.spec.state import Broker, Publisher, Subscriber
 
 from .labels import named_fields
+from .view import Table
 
 COMPARISONS: Mapping[type[ast.cmpop], Callable[[Any, Any], Any]] = {
     ast.Eq: operator.eq,
@@ -48,8 +51,7 @@ SETS = (frozenset, set)
 LITERALS = (ast.Tuple, ast.List, ast.Set)
 ABSENT = object()  # the value of a part that reads what the current state lacks
 MAX_LENGTH = 500  # characters
-MAX_EXAMPLE = 60  # characters
-EXAMPLE_STATES = 50  # searched for an example on every page, so they must be few
+MAX_SEEN = 12  # values listed for a literal that equals none of them
 STRING_LITERAL = r"""(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')"""
 
 Part = ast.expr | tuple[ast.expr, ast.expr]  # an expression, or the two sides of a comparison
@@ -73,47 +75,35 @@ def readable_fields(record: object) -> dict[str, object]:
     return named_fields(record) | attributes(record)
 
 
-def panel_fields(node: object) -> dict[str, object]:
-    """Return the rows that the page shows for a node of the papers, such as `routes`.
+def panel_test(text: str) -> Callable[[Table], bool]:
+    """Return a test of whether a panel has `text`, which may begin with the name of its row.
 
-    A label has underscores for its spaces. A row of several items is a tuple of their texts.
+    Commas and white space are alike, since the page separates items by commas or by line breaks.
+    The text may not begin or end inside a number: `count 1` is not in `count 10`.
     """
-    if not isinstance(node, Broker | Subscriber | Publisher):
-        return {}
-    rows = {label.replace(" ", "_"): tuple(items) for label, items in node_table(node)}
-    fields: dict[str, object] = {**rows}
-    if not isinstance(node, Broker):
-        (fields["attached_to"],) = rows["attached_to"]
-    if isinstance(node, Subscriber):
-        fields["timestamp"] = node.sent
-    return fields
+    words = r"[\s,]+".join(map(re.escape, text.replace(",", " ").split())) or ","
+    pattern = re.compile(rf"(?!(?<=\d)\d){words}(?!(?<=\d)\d)")
+
+    def has_text(table: Table) -> bool:
+        rows = " ".join(f"{name} {' '.join(items) or '–'}" for name, items in table)
+        later_items = (f"{name} {item}" for name, items in table for item in items[1:])
+        # A row that is pasted has a tab after its name, and its items in order.
+        places = [rows] if "\t" in text else [rows, *later_items]
+        return any(pattern.search(masked(each)) for each in places)
+
+    return has_text
 
 
-def true_conditions(nodes: Mapping[str, object]) -> Iterator[str]:
-    """Yield a condition that these nodes satisfy for each simple field that the page shows."""
-    for name, node in nodes.items():
-        stored = readable_fields(node)
-        for field, shown in (panel_fields(node) or stored).items():
-            value = stored.get(field, shown)
-            if field.startswith("_"):
-                continue
-            if isinstance(value, Enum):
-                yield f"{name}.{field}.name == {value.name!r}"
-            elif type(value) in (str, int, bool, NoneType):
-                yield f"{name}.{field} == {value!r}"
-            elif isinstance(value, SIZED):
-                yield f"len({name}.{field}) == {len(value)}"
+def is_condition(text: str, nodes: Iterable[str]) -> bool:
+    """Return whether `text` is meant as a condition: it reads a field, or compares.
 
-
-def example_condition(nodes: Mapping[str, object], nearby: Iterable[Mapping[str, object]]) -> str:
-    """Return a condition that `nodes` do not satisfy, but one of the states `nearby` does.
-
-    If no field changes nearby, return only the form of a condition.
+    Valid Python is no sign of that. A panel may show `e1`, `[1, 2]` or `Mode.IDLE`, and a condition
+    may have a syntax error.
     """
-    present = set(true_conditions(nodes))
-    later = (text for other in islice(nearby, EXAMPLE_STATES) for text in true_conditions(other))
-    examples = (text for text in later if text not in present and len(text) <= MAX_EXAMPLE)
-    return next(examples, "NODE.FIELD == VALUE")
+    # After `in` or `len(`, even a misspelt node counts, so that the mistake can be named.
+    owners = "|".join([*map(re.escape, nodes), r"in \w+", r"len\(\w+"])
+    unquoted = re.sub(STRING_LITERAL, "''", text)
+    return bool(re.search(rf"(?<![\w.])(?:{owners})\.[^\W\d]|[=!<>]=| [<>] ", unquoted))
 
 
 def parse_expression(text: str, nodes: Mapping[str, object]) -> ast.expr:
@@ -132,26 +122,6 @@ def parse_expression(text: str, nodes: Mapping[str, object]) -> ast.expr:
     return tree
 
 
-def unquoted_names(tree: ast.expr) -> Iterator[str]:
-    """Yield each bare name that stands where a value belongs, as `west` in `hub.route != west`.
-
-    In a comparison with anything but a field or an item, as in `a == b`, a name means a node.
-    """
-    for part in ast.walk(tree):
-        values: list[ast.expr] = []
-        match part:
-            case ast.Tuple(items) | ast.List(items) | ast.Set(items):
-                values = items
-            case ast.Subscript(_, index):
-                values = [index]
-            case ast.Compare(item, [ast.In() | ast.NotIn()]):
-                values = [item]
-            case ast.Compare(first, [ast.Eq() | ast.NotEq()], [second]):
-                if any(isinstance(side, ast.Attribute | ast.Subscript) for side in (first, second)):
-                    values = [first, second]
-        yield from (value.id for value in values if isinstance(value, ast.Name))
-
-
 def parse(
     text: str, nodes: Mapping[str, object], nearby: Iterable[Mapping[str, object]] = ()
 ) -> Condition:
@@ -161,16 +131,13 @@ def parse(
     """
     if len(text) > MAX_LENGTH:
         raise ConditionError(f"the condition has {len(text)} characters; the limit is {MAX_LENGTH}")
-    if not text.strip():
-        raise ConditionError(f"write a condition, such as {example_condition(nodes, nearby)}")
     try:
         condition = Condition(parse_expression(text.strip(), nodes))
     except SyntaxError, ValueError, RecursionError, MemoryError:
         raise ConditionError(f"{text.strip()!r} is not a valid Python expression") from None
-    if name := next(unquoted_names(condition.tree), None):
-        raise ConditionError(f"{name} is a name, not a string. Put it in quotes: {name!r}")
     condition(nodes)
-    condition.retry(condition.errors, nearby)
+    if error := condition.retry(condition.first_error, nearby):
+        raise error
     return condition
 
 
@@ -181,29 +148,52 @@ class Condition:
         self.tree = tree
         self.has_guards = any(isinstance(part, ast.BoolOp) for part in ast.walk(tree))
         self.errors: dict[Part, ConditionError] = {}  # the parts that could not be evaluated
-        self.mismatches: dict[Part, ConditionError] = {}  # tests for equality of unrelated types
+        # For each literal that has equalled nothing yet, its other operand and the values seen.
+        self.seen: dict[ast.expr, tuple[ast.expr, dict[str, None]]] = {}
         self.valid: set[Part] = set()  # the parts that made sense in some state
+        self.matched: set[ast.expr] = set()  # the operands that need no entry in `seen`
 
     def __call__(self, nodes: Mapping[str, object]) -> bool:
         return is_true(self.value(self.tree, nodes))
 
-    def first_mistake(self, found: Mapping[Part, ConditionError]) -> ConditionError | None:
-        return next((error for part, error in found.items() if part not in self.valid), None)
+    def first_error(self) -> ConditionError | None:
+        return next((error for part, error in self.errors.items() if part not in self.valid), None)
 
-    def retry(
-        self, found: Mapping[Part, ConditionError], nearby: Iterable[Mapping[str, object]]
-    ) -> None:
-        """Try the states `nearby` until each part in `found` has made sense, or raise its error."""
+    def retry[T](
+        self, suspect: Callable[[], T | None], nearby: Iterable[Mapping[str, object]]
+    ) -> T | None:
+        """Try the states `nearby` until `suspect` returns None. Return its last result."""
         others = iter(nearby)
-        while mistake := self.first_mistake(found):
-            other = next(others, None)
-            if other is None:
-                raise mistake
+        while suspect() and (other := next(others, None)):
             self(other)
+        return suspect()
 
-    def raise_any_mistake(self) -> None:
-        """Raise ConditionError if a part made sense in none of the states tried so far."""
-        self.retry(self.errors | self.mismatches, ())
+    def mistake(self, nearby: Iterable[Mapping[str, object]]) -> str:
+        """Return what seems wrong in the states tried so far and in those `nearby`, or ""."""
+        if error := self.first_error():
+            return str(error)
+        literal = self.retry(lambda: next(iter(self.seen), None), nearby)
+        if literal is None:
+            return ""
+        if isinstance(literal, ast.Name):  # as in `s.broker == b1`
+            return f"{literal.id} is a node, not a string. Put it in quotes: {literal.id!r}"
+        operand, values = self.seen[literal]
+        listed = ", ".join([*values][:MAX_SEEN]) + (", …" if len(values) > MAX_SEEN else "")
+        return (
+            f"{ast.unparse(literal)} equals nothing that it was compared with, in any state"
+            f" searched. Seen in {ast.unparse(operand)}: {listed or 'nothing, as it was empty'}"
+        )
+
+    def observe(
+        self, literal: ast.expr, operand: ast.expr, values: Iterable[object], is_equal: bool
+    ) -> None:
+        """Record that `literal`, if it is one, was compared with these values of `operand`."""
+        if is_equal or any(isinstance(part, ast.Attribute) for part in ast.walk(literal)):
+            self.matched.add(literal)
+            self.seen.pop(literal, None)
+        elif literal not in self.matched:
+            _, seen = self.seen.setdefault(literal, (operand, {}))
+            seen.update(dict.fromkeys(map(brief, values if len(seen) <= MAX_SEEN else ())))
 
     def value(self, tree: ast.expr, nodes: Mapping[str, object]) -> Any:
         """Return the value of a part, or ABSENT. Raises ConditionError if no state can have one."""
@@ -215,7 +205,9 @@ class Condition:
             case ast.Name(name) if name in nodes:
                 return nodes[name]
             case ast.Name(name):
-                raise ConditionError(f"unknown node {name!r}; choose from {', '.join(nodes)}")
+                raise ConditionError(
+                    f"unknown node {name!r}; choose from {', '.join(nodes)}, or put it in quotes"
+                )
             case ast.UnaryOp(ast.Not(), operand):
                 return not is_true(self.value(operand, nodes))
             case ast.BoolOp(junction, parts):
@@ -232,7 +224,14 @@ class Condition:
             case ast.Attribute(operand, name):
                 return self.apply(tree, lambda record: get_field(record, name), [operand], nodes)
             case ast.Subscript(operand, index):
-                return self.apply(tree, get_item, [operand, index], nodes)
+
+                def look_up(container: object, key: object) -> object:
+                    item = get_item(container, key)
+                    if isinstance(container, dict | frozendict):
+                        self.observe(index, operand, container, item is not ABSENT)
+                    return item
+
+                return self.apply(tree, look_up, [operand, index], nodes)
             case ast.Compare(first, comparisons, others):
                 if any(type(each) not in COMPARISONS for each in comparisons):
                     raise ConditionError("'is' is not supported; use == or !=")
@@ -289,20 +288,17 @@ class Condition:
                     f"cannot compare {brief(left)} with {brief(right)}"
                 )
             return False
-        if left is None or right is None:  # a field that is not set says nothing about its type
-            return result
-        # The values that `left` is tested for equality with. `x in (1, 2)` is `x == 1 or x == 2`.
-        compared = [right] if isinstance(comparison, ast.Eq | ast.NotEq) else []
-        if isinstance(comparison, ast.In | ast.NotIn) and isinstance(second, LITERALS):
-            compared = [*right]
-        if not compared or any(each is None or can_be_equal(left, each) for each in compared):
-            self.valid.add(link)
-        elif link not in self.mismatches:
-            verb = "never equals" if compared[0] is right else "is never in"
-            self.mismatches[link] = ConditionError(
-                f"{ast.unparse(first)} {verb} {ast.unparse(second)}: one is"
-                f" {kind_of(left)}, and the other {kind_of(compared[0])}"
-            )
+        self.valid.add(link)
+        is_equal = result != isinstance(comparison, ast.NotEq | ast.NotIn)
+        if isinstance(comparison, ast.Eq | ast.NotEq):
+            self.observe(first, second, [right], is_equal)
+            self.observe(second, first, [left], is_equal)
+        elif isinstance(comparison, ast.In | ast.NotIn):
+            has_items = isinstance(right, SIZED) and not isinstance(right, str)
+            self.observe(first, second, right if has_items else [right], is_equal)
+            # `x in (1, 2)` is `x == 1 or x == 2`.
+            for item in second.elts if isinstance(second, LITERALS) else ():
+                self.observe(item, first, [left], is_equal and left == self.value(item, nodes))
         return result
 
 
@@ -311,22 +307,8 @@ def is_true(value: object) -> bool:
 
 
 def brief(value: object) -> str:
-    return truncate(repr(value), 80)
-
-
-def can_be_equal(left: Any, right: Any) -> bool:
-    """Return whether values of these two types can be equal, unlike a string and a number."""
-    if isinstance(left, type(right)) or isinstance(right, type(left)):
-        return True
-    return left.__eq__(right) is not NotImplemented or right.__eq__(left) is not NotImplemented
-
-
-def kind_of(value: object) -> str:
-    if isinstance(value, Enum):
-        return "an enum (compare its .name)"
-    if isinstance(value, SETS):
-        return "a set"
-    return "a list or tuple" if type(value) is tuple else f"of type {type(value).__name__}"
+    hint = " (compare its .name)" if isinstance(value, Enum) else ""
+    return truncate(masked(repr(value)), 80) + hint
 
 
 def length(value: object) -> object:
@@ -356,8 +338,6 @@ def get_field(record: object, name: str) -> object:
     if record is None:
         return ABSENT
     known = readable_fields(record)
-    if name not in known:  # the panel's rows are slow to format, so they come second
-        known = panel_fields(record) | known
     if name not in known:
         hint = f"choose from {', '.join(known)}" if known else "the value has no fields"
         raise ConditionError(f"unknown field {name!r}; {hint}")

@@ -37,6 +37,15 @@ addEventListener("DOMContentLoaded", () => {
   show();
   if (innerWidth > 900) revealSelection(); // on a phone, that would scroll the choices away
 
+  // A search for text looks only in the selected node's panel. Every selection redraws that panel.
+  const showScope = () => {
+    const node = typeof selection === "string" ? selection : "";
+    document.querySelector("input[name=node]").value = node;
+    $("scope").textContent = node ? `${node}'s panel` : "any panel";
+  };
+  showScope();
+  new MutationObserver(showScope).observe($("more"), { childList: true });
+
   $("net").addEventListener("change", () => { kept.subscriber = subscriber; });
   $("counterexamples")?.addEventListener("click", () => { delete kept.subscriber; }); // a violation names its own
   addEventListener("pagehide", () => {

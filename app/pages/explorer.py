@@ -15,8 +15,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import lru_cache
-from itertools import count, islice
+from functools import lru_cache, partial
+from itertools import chain, count, islice
 from pathlib import Path
 from threading import Lock
 from typing import Any, cast
@@ -40,7 +40,7 @@ from roamcheck.checker.engines import auto
 from roamcheck.checker.executions.lazy_graph import HandlerRaised, LazyGraph
 from roamcheck.checker.executions.outlook import Lookahead, Prospect
 from roamcheck.checker.support.html import escape
-from roamcheck.checker.support.text import plural
+from roamcheck.checker.support.text import plural, truncate
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.verdict import Violated
 from roamcheck.model.interface import (
@@ -55,19 +55,21 @@ from roamcheck.model.interface import (
     fire,
 )
 from roamcheck.nodes.errors import HandlerError, RebuildModel, ReplayMismatch, UsageError
+from roamcheck.nodes.masking import masked
 from roamcheck.nodes.snapshot import Snapshot
 from roamcheck.nodes.support.hashing import text_hash
 from roamcheck.nodes.violation import Violation
 
 from . import page
 from .choices import Label, disabled_steps, distinct_labels, step_name
-from .condition import example_condition, parse
+from .condition import ConditionError, is_condition, panel_test, parse
 from .export import page_presenter, view_of
 from .view import TraceView
 
 LOOKAHEAD_BUDGET = 200_000  # transitions tried per next step, so that pages load quickly
-MAX_SEARCH_STATES = 200_000  # the limit of the search for a state that meets a condition
+MAX_SEARCH_STATES = 200_000  # the limit of the search for a text or a condition
 MAX_NEARBY_STATES = 5_000  # the states in which to look for a field before calling it unknown
+MAX_PANELS_FIRST = 50  # the states whose panels are searched before a condition is evaluated
 MAX_UNDECIDED_LOOKAHEADS = 40  # per page; each has used up its whole budget
 MAX_TICKS_PER_CLICK = 1_000
 MAX_RESTORED_NODES = 4_096
@@ -239,7 +241,7 @@ class Explorer:
     def page(self, path: Execution, selected: str, condition: str = "", error: str = "") -> str:
         """Return the page that shows the execution `path` and the steps enabled after it.
 
-        After a search that led nowhere, `condition` stays in the search box, above the `error`.
+        If a search has something to say, `condition` stays in the search box, above the `error`.
         """
         selected = self.tracked(selected)
         trace = self.trace(path, selected)
@@ -511,11 +513,12 @@ class Explorer:
             f'<input type="hidden" name="{name}" value="{escape(str(value))}">'
             for name, value in self.query(path, selected).items()
         )
-        example = escape(example_condition(self.nodes(state), self.nearby_nodes(state)))
+        example = escape(f"{next(iter(self.nodes(state)), 'NODE')}.FIELD == VALUE")
         box = f'name="where" value="{escape(condition)}" placeholder="{example}" autocomplete="off"'
         form = (
-            f'<form action="{self.root}find">{hidden_inputs}'
-            f"<label>Go to the next state where <input {box}></label></form>"
+            f'<form action="{self.root}find">{hidden_inputs}<input type="hidden" name="node">'
+            '<label>Find a state by text in <span id="scope">any panel</span>, or by a condition'
+            f" <input {box}></label></form>"
         )
         error_html = f'<p class="bad" role="alert" id="error">{escape(error)}</p>' if error else ""
         links = f'<p id="counterexamples">Go to the counterexample for {shortcuts}</p>'
@@ -618,16 +621,91 @@ class Explorer:
                 queue += [target for target in targets if target not in seen]
                 seen.update(targets)
 
-    def find(self, path: Execution, condition: str) -> Execution | str:
-        """Return `path` extended to the nearest state that satisfies `condition`.
+    def find(self, path: Execution, text: str, node: str = "") -> tuple[Execution, str]:
+        """Return `path` extended to the nearest state that `text` describes, and any remark.
 
-        If no such path is found, return a sentence that says why. Raises ConditionError.
+        `text` is a condition, or else text in the panel of `node`, by default of any node. If no
+        state is found, return `path` itself, and the reason as the remark.
         """
-        state = self.trace(path).vectors[-1]
-        holds = parse(condition, self.nodes(state), self.nearby_nodes(state))
+        text = text.strip()
+        if not text:
+            return path, "Type text from a node's panel, or a condition."
+        trace = self.trace(path)
+        in_panels = partial(self.find_text, path, trace, text, node)
+        if not is_condition(text, self.nodes(trace.vectors[-1])):
+            found, remark = in_panels(MAX_SEARCH_STATES)
+            return found or path, remark
+        # A panel may show text that reads like a condition, such as the host name `a.local`. That
+        # is rare and panels are slow to format, so most of them are tried last.
+        found, remark = in_panels(MAX_PANELS_FIRST)
+        if found is None:
+            found, remark = self.find_condition(path, trace, text)
+        if found is None and (shown := in_panels(MAX_NEARBY_STATES))[0]:
+            found, remark = shown
+        return found or path, remark
+
+    def find_text(
+        self, path: Execution, trace: Trace, text: str, node: str, max_states: int
+    ) -> tuple[Execution | None, str]:
+        """Search for a panel that has `text`. Return the path to it or None, and any remark."""
+        presenter = page_presenter(trace)
+        has_text = panel_test(text)
+
+        def shows(state: State) -> bool:
+            tables = presenter.node_tables(state)
+            return any(has_text(table) for name, table in tables.items() if node in ("", name))
+
+        claim = f"shows “{truncate(masked(text), 80)}” in {f"{node}'s" if node else 'a'} panel"
+        with trace.system.imports():
+            steps = [n for n, state in enumerate(trace.displayed_vectors) if shows(state)]
+            if trace.length in steps:  # a widened model displays other countdowns than it stores
+                return path, f"This state already {claim}."
+            found, remark = self.search(path, trace, shows, claim, max_states)
+        if found is None:
+            scope = "with rounded durations" if trace.is_widened else "reachable from here"
+            remark = remark or f"No state {scope} {claim}."
+            remark += f" Step {steps[-1]} of this execution does." if steps else ""
+        return found, remark
+
+    def find_condition(
+        self, path: Execution, trace: Trace, text: str
+    ) -> tuple[Execution | None, str]:
+        """Search for a state that satisfies `text`. Return its path or None, and any remark."""
+        state = trace.vectors[-1]
+        claim = f"satisfies {text}"
+        advice = "To find what a panel shows, type only that text."
+        try:
+            holds = parse(text, self.nodes(state), self.nearby_nodes(state))
+        except ConditionError as error:
+            return None, f"{error}. {advice}"
+        found, remark = self.search(path, trace, lambda each: holds(self.nodes(each)), claim)
+        # A mistake, as in `a.count != "1"`, can also make a condition true. The search then ends
+        # early, so more states are tried before a literal is blamed.
+        others = self.nearby_nodes(state) if found else ()
+        mistake = holds.mistake(chain(map(self.nodes, trace.vectors), others))
+        if mistake:
+            return found, f"{remark} {mistake}. {advice}".strip()
+        if found is None:
+            return None, remark or f"No state reachable from here {claim}."
+        return found, remark
+
+    def search(
+        self,
+        path: Execution,
+        trace: Trace,
+        is_goal: Callable[[State], bool],
+        claim: str,
+        max_states: int = MAX_SEARCH_STATES,
+    ) -> tuple[Execution | None, str]:
+        """Return `path` extended to the nearest goal, or None, and any remark for the user.
+
+        `trace` is the trace of `path`. `claim` says what a goal does, as in "satisfies a.done".
+        None without a remark means that no goal is reachable.
+        """
+        state = trace.vectors[-1]
 
         def check(values: State) -> Violation | None:
-            return Violation(condition) if holds(self.nodes(values)) else None
+            return Violation(claim) if is_goal(values) else None
 
         # The shortest counterexample to "the condition is never true" ends in the nearest state.
         all_slots = tuple(range(len(self.model.layout.slots)))
@@ -637,27 +715,26 @@ class Explorer:
         # an exception does not end the search.
         if any(isinstance(getattr(value, "node", None), Snapshot) for value in state):
             model = replace(model, steps=tuple(map(disabled_if_raising, model.steps)))
-        explored = auto.explore(model, max_states=MAX_SEARCH_STATES, first=True)
+        explored = auto.explore(model, max_states=max_states, first=True)
         failure = failure_of(model, explored)  # may raise RebuildModel
         verdict = explored.verdicts["found"]
         if isinstance(verdict, Violated):
-            # A comparison of unrelated types, such as `a.count != "1"`, is true in every state.
-            holds.retry(holds.mismatches, self.nearby_nodes(state))
             found = Execution((*path.steps, *verdict.counterexample.steps), path.initial)
             try:
                 self.trace(found)
             except ImpossibleTiming as impossible:
-                return (
-                    f"The shortest path to {condition} is impossible: {impossible.conflict}."
-                    " Another path may be possible."
+                return None, (
+                    f"The shortest path to a state that {claim} is impossible:"
+                    f" {impossible.conflict}. Another path may be possible."
                 )
-            return found
-        holds.raise_any_mistake()
+            return found, f"This state already {claim}." if found == path else ""
         if failure is not None:
-            return f"The search for {condition} stopped at an exception: {failure.violation}"
-        if explored.complete and self.builder.system.learned.clock_readers:
-            return f"No state at a whole tick, up to time_limit, satisfies {condition}"
-        if explored.complete:
-            return f"No state reachable from here satisfies {condition}"
-        searched = explored.counts.states
-        return f"The search stopped after {searched:,} states; none satisfies {condition}"
+            return None, f"The search stopped at an exception: {failure.violation}."
+        if not explored.complete:
+            return (
+                None,
+                f"The search stopped after {explored.counts.states:,} states; none {claim}.",
+            )
+        if self.builder.system.learned.clock_readers:
+            return None, f"No state at a whole tick, up to time_limit, {claim}."
+        return None, ""

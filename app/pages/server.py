@@ -20,7 +20,6 @@ from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.masking import masked
 
-from .condition import ConditionError
 from .explorer import Explorer
 
 HEADERS = {
@@ -111,17 +110,11 @@ def build_app(explorer: Explorer, token: str) -> bottle.Bottle:
         where = bottle.request.query.where
 
         def search(path: Execution, selected: str) -> object:
-            try:
-                result = explorer.find(path, where)
-            except ConditionError as error:
-                return explorer.page(path, selected, where, str(error))
-            # A string says why no state was found. Otherwise, redirect to the state found.
-            if isinstance(result, str):
-                return explorer.page(path, selected, where, result)
-            if result == path:
-                return explorer.page(path, selected, where, f"This state already satisfies {where}")
+            found, remark = explorer.find(path, where, bottle.request.query.node)
+            if remark:
+                return explorer.page(found, selected, where, remark)
             return bottle.HTTPResponse(
-                status=303, headers=HEADERS, Location=explorer.address(result, selected)
+                status=303, headers=HEADERS, Location=explorer.address(found, selected)
             )
 
         return respond(search)

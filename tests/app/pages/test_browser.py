@@ -314,10 +314,11 @@ def test_search_box_goes_to_a_state_that_satisfies_the_condition(tab: Any, serve
     with tab.expect_navigation():
         tab.keyboard.press("Enter")
     assert "s1 accepts e1" in tab.locator("#now").inner_text()
-    tab.locator("input[name=where]").fill("len(s1.received) > 1")
+    tab.locator(".heads [data-node=b1]").click()
+    tab.locator("input[name=where]").fill("received e1")  # a row of s1
     with tab.expect_navigation():
         tab.keyboard.press("Enter")
-    assert "No state reachable from here" in tab.locator(".side").inner_text()
+    assert "shows “received e1” in b1's panel" in tab.locator("#error").inner_text()
 
 
 def test_page_draws_partitions_connections_and_time(tab: Any, tmp_path: Path) -> None:

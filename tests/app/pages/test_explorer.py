@@ -1,7 +1,10 @@
 """What the explorer's pages say: headlines, choices, marks and the answers of the search box."""
 
+import random
 import re
+from dataclasses import dataclass, replace
 from enum import Enum
+from functools import partial
 from html import unescape
 from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
@@ -9,8 +12,8 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 
 from roamcheck import Inject, Network, Node, load
-from roamcheck.app.pages.condition import ConditionError
 from roamcheck.app.pages.explorer import Explorer
+from roamcheck.app.pages.export import page_presenter
 from roamcheck.checker.core.check import CheckSetup
 from roamcheck.checker.core.check_system import check_system
 from roamcheck.checker.core.results.replay import Execution
@@ -58,8 +61,11 @@ class Visit:
     def undo(self):
         return self.open(re.search('href="([^"]*)">undo', self.page)[1])
 
-    def find(self, condition):
-        return self.explorer.respond(self.explorer.find, Execution(self.steps), condition)
+    def find(self, text, node=""):
+        """Return the steps to the state that the search goes to, and keep the search's remark."""
+        find = partial(self.explorer.find, node=node)
+        found, self.remark = self.explorer.respond(find, Execution(self.steps), text)
+        return found.steps
 
 
 class Learner(Node):
@@ -67,6 +73,7 @@ class Learner(Node):
 
     def __init__(self):
         self.mode, self.log, self.pair, self.peer, self.count = Mode.IDLE, [], (), None, 0
+        self.ports = {"b1": 80}
 
     def receive(self, sender, message):
         self.last, self.mode, self.pair, self.peer = message, Mode.BUSY, (1, 2), 7
@@ -87,7 +94,6 @@ def learner():
     ("condition", "error"),
     [
         ("s.got and s.gott", "unknown field 'gott'"),
-        ("not s.got or s.gott", "unknown field 'gott'"),
         ("s.got and not s.gott", "unknown field 'gott'"),
         ("1 < len(s.got) < s.gott", "unknown field 'gott'"),
         ("s.got[0] == s.gott", "unknown field 'gott'"),
@@ -95,30 +101,26 @@ def learner():
         ("s.got and t.got", "unknown node 't'"),
         ("s.got and s.got.count(1)", "is not supported"),
         ("s.got and s.got > 1", "cannot compare"),
-        ("s.got == {'news'}", "one is a list or tuple, and the other a set"),
-        ("len(s.got) == '1'", "never equals"),
-        ("len(s.got) != '1'", "never equals"),
-        ("not len(s.got) == '1'", "never equals"),
-        ("len(s.got) in ('1', '2')", "is never in"),
-        ("len(s.got) not in {'1'}", "is never in"),
+        ("s.got == {'news'}", "Seen in s.got: (), ('news',)"),
+        ("len(s.got) != '1'", "Seen in len(s.got): 0, 1"),
+        ("len(s.got) in (1, '2')", "'2' equals nothing"),
+        ("'newz' not in s.got", "Seen in s.got: 'news'."),
         ("s.got[0] == b1", "Put it in quotes: 'b1'"),
-        ("s.got[0] != b1", "Put it in quotes: 'b1'"),
         ("s.got[0] in (b1, b2)", "Put it in quotes: 'b1'"),
         ("s not in b2.guests", "Put it in quotes: 's'"),
-        ("b1.kept[s]", "Put it in quotes: 's'"),
         ("count == 1", "unknown node 'count'"),
-        ("news in s.got", "Put it in quotes: 'news'"),
+        ("news in s.got", "put it in quotes"),
     ],
 )
 def test_search_reports_a_mistake_wherever_it_stands(cafe, condition, error):
-    with pytest.raises(ConditionError, match=error):
-        cafe.find(condition)
+    cafe.find(condition)
+    assert error in cafe.remark
 
 
 @pytest.mark.parametrize("guests", ["['s']", "('s',)", "{'s'}"])
 def test_search_compares_a_set_with_any_literal(cafe, guests):
     expected = cafe.find("'s' in b2.guests")
-    assert expected.steps
+    assert expected
     assert cafe.find(f"b2.guests == {guests}") == cafe.find(f"{guests} <= b2.guests") == expected
 
 
@@ -126,43 +128,87 @@ def test_search_compares_a_set_with_any_literal(cafe, guests):
     "condition", ["a.last == 'go'", "a.log and a.last", "a.pair[1] == 2", "a.peer and a.peer > 3"]
 )
 def test_search_reads_values_that_appear_only_later(learner, condition):
-    assert len(learner.find(condition).steps) == 1
-
-
-def test_search_tells_a_condition_that_is_false_from_one_that_is_mistaken(learner):
-    for condition in ("len(a.pair) > 5 and a.pair[5]", "a.peer == 8", "a.count == 1.5"):
-        assert learner.find(condition).startswith("No state reachable")
-    with pytest.raises(ConditionError, match=r"compare its \.name"):
-        learner.find("a.mode == 'BUSY'")
-    with pytest.raises(ConditionError, match="unknown field 'onn'"):
-        learner.find("a.log[0].onn")
-
-
-def test_search_accepts_an_inequality_whose_types_fit_only_later(learner):
-    assert learner.find("a.peer != 7 and a.count in (0, 'none')") == Execution()
-
-
-@pytest.fixture(scope="module")
-def scenario():
-    return Visit(load("client-then-broker"))
-
-
-@pytest.mark.parametrize("model", ["cafe", "learner", "scenario"])
-def test_the_example_of_the_search_leads_to_another_state(model, request):
-    visit = request.getfixturevalue(model)
-    assert visit.find(unescape(re.search('placeholder="(.*?)"', visit.page)[1])).steps
+    assert len(learner.find(condition)) == 1
 
 
 @pytest.mark.parametrize(
-    "condition",
+    ("text", "steps", "remark"),
     [
-        "'f1 of s1 via s1' in b1.routes",
-        "'s1' in b1.subscribers_here",
-        "s1.attached_to == 'b1' and s1.timestamp > 0",
+        ("len(a.pair) > 5 and a.pair[5]", 0, "No state reachable"),
+        ("a.peer == 7 and not a.log", 0, "No state reachable"),
+        ("a.ports['B1']", 0, "Seen in a.ports: 'b1'."),
+        ("a.peer != 7", 0, "This state already"),
+        ("a.peer == 7 or a.peer == 8", 1, "Seen in a.peer: None, 7."),
+        ("a.mode == 'BUSY'", 0, "compare its .name"),
+        ("a.mode.name == 'BUSY'", 1, ""),
+        ("a.log[0].onn", 0, "unknown field 'onn'"),
+        ("peer 8", 0, "No state reachable"),
     ],
 )
-def test_search_reads_the_rows_of_the_panel(scenario, condition):
-    assert scenario.find(condition).steps
+def test_search_tells_false_from_mistaken(learner, text, steps, remark):
+    assert len(learner.find(text)) == steps
+    assert remark in learner.remark
+
+
+def test_a_condition_reads_stored_fields_and_text_reads_the_selected_panel():
+    scenario = Visit(load("client-then-broker"))
+    assert not scenario.find("'s1' in b2.timestamps")
+    assert "Seen in b2.timestamps: ('s1', " in scenario.remark
+    assert not scenario.find("'b3' in b2.routes")
+    assert "unknown field 'routes'" in scenario.remark
+    assert len(scenario.find("via b3", "b2")) > len(scenario.find("via b3"))
+
+
+MIMICKED = (10, 1, -1, (1, 2), Mode.BUSY, "a", "a.a == 0", "1 < 2", "a.local")
+
+
+@dataclass(frozen=True)
+class Mimic:
+    """Shows rows that are valid Python, and even conditions that are true from the start."""
+
+    a: object = 0
+
+    def receive(self, sender, message):
+        return replace(self, a=message), []
+
+
+@pytest.mark.parametrize(
+    "model",
+    [
+        Network({"a": Mimic()}, moves=[[Inject("a", each) for each in MIMICKED]]),
+        "client-then-broker",
+        "client-migration-publish",
+        "child-above-parent",
+        CAFE,
+        CAFE.parents[1] / "cafe.py",
+        CAFE.with_name("lease.py"),
+    ],
+)
+def test_search_finds_every_row_of_every_panel(model):
+    visit, draw = Visit(load(model)), random.Random(0)
+
+    def texts_after(steps):
+        """Return each whole row and each item, as a browser copies them, with its node."""
+        trace = visit.explorer.trace(Execution(steps))
+        return [
+            (node, text)
+            for node, rows in page_presenter(trace).node_tables(trace.vectors[-1]).items()
+            for label, items in rows
+            for text in (f"{label}\t{', '.join(items) or '–'}", *items)
+        ]
+
+    distances, steps = {}, ()  # the steps after which a random walk first shows each text
+    while True:
+        distances = dict.fromkeys(texts_after(steps), len(steps)) | distances
+        enabled = visit.explorer.enabled(visit.explorer.trace(Execution(steps)).vectors[-1])
+        if not enabled or len(steps) == 10:
+            break
+        steps += (draw.choice(enabled),)
+    assert any(distances.values())
+    for (node, text), distance in distances.items():
+        steps = visit.find(text, node)
+        assert len(steps) <= distance
+        assert any(name == node and text in shown for name, shown in texts_after(steps)), text
 
 
 def test_all_of_45_enabled_moves_are_offered():

@@ -172,7 +172,7 @@ def test_explorer_offers_only_steps_with_real_times():
         ("tick(1000.0)", 3600),
     ]
     assert "timeout(b): no times satisfy" in explorer.page(waited, "")
-    assert "is impossible: no times satisfy" in explorer.find(waited, "b.has_rung")
+    assert "is impossible: no times satisfy" in explorer.find(waited, "b.has_rung")[1]
 
 
 @dataclass(frozen=True)

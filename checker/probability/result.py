@@ -29,7 +29,7 @@ from roamcheck.checker.verdicts.audit_report import Audit
 from roamcheck.checker.verdicts.ending import Ending, Word
 from roamcheck.checker.verdicts.exit_code import ExitCode, worst
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION
-from roamcheck.checker.verdicts.gate import Gate, warnings_json
+from roamcheck.checker.verdicts.gate import Gate, unprinted, warnings_json
 from roamcheck.checker.verdicts.stats import Stats
 from roamcheck.model.support.percentages import as_rate
 from roamcheck.nodes.errors import UsageError
@@ -291,18 +291,14 @@ class ProbabilityTable:
             relation = "perhaps above" if outcome is ExitCode.UNDECIDED else VERDICTS[outcome]
             answer += f", which is {relation} the limit {format_rate(self.at_most)}"
         warnings = [*dict.fromkeys(warning for each in self.results for warning in each.warnings)]
-        facts = [
-            *assumed,
-            *self.footer(),
-            *gate.assumptions(warnings),
-            *gate.warning_facts(warnings),
-        ]
+        facts = [*assumed, *self.footer(), *gate.assumptions(warnings)]
         if is_within:
-            facts += [*gate.unused_notes(warnings), *gate.advice(objections, is_command=is_command)]
+            facts += gate.unused_notes(warnings)
+        facts += gate.warning_facts(warnings, None, objections, is_command)
         return Ending(
             word,
             f"{title}: {answer}",
-            cause=objections[0].partition("\n")[0] if objections else "",
+            cause=unprinted(objections, warnings),
             facts=facts,
             refused=gate.refused(objections),
             exit_code=code,

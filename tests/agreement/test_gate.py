@@ -252,8 +252,7 @@ def test_real_spark_agrees_and_its_rows_can_be_judged_again(tmp_path):
 @pytest.mark.parametrize("name", [name for name in TABLE if name.endswith(("vacuous", "warned"))])
 def test_the_advised_option_makes_the_gate_pass(name):
     words = [*TABLE[name].words(TABLE[name].verb), "--workers=1"]
-    remedies, _, rest = command(*words).stdout.partition("or accept")
-    assert "\n  to pass  " in remedies
+    rest = command(*words).stdout.partition("accept what you know")[2]
     options = shlex.split(" ".join(re.findall(r"--accept .*", rest)))
     assert command(*words, *options).returncode == 0
 

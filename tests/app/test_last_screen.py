@@ -46,7 +46,7 @@ def network(*always):
 
 def test_a_failure_shows_only_the_faults_of_its_trace():
     result = check(network(once))
-    assert closing(repr(result)).text.endswith("assumes at most 1 duplicate")
+    assert closing(repr(result)).text.endswith("relies on at most 1 duplicate")
     assert "lost message" not in repr(result)
     assert "at most 1 lost message" in flat(closing_text(result.ending(), is_verbose=True))
     assert "at most 1 disconnect" in result.to_json()["fault_model"]
@@ -100,7 +100,7 @@ def reached(sink):
 )
 def test_an_idle_end_names_the_optional_step_but_no_fault(nodes, options, named):
     result = check(Network({"sink": Sink(), **nodes}, eventually_always=[reached], **options))
-    hint = closing(repr(result)).text.partition(" hint ")[2]
+    hint = closing(repr(result)).text.partition(" note ")[2]
     assert named in hint and "need not happen" in hint if named else not hint
 
 
@@ -131,7 +131,7 @@ def test_an_idle_end_names_only_a_step_that_can_affect_the_property(node, inputs
     may = [Inject(node, each) for each in inputs]
     nodes = {"sink": Gate(), "porter": Porter()}
     result = check(Network(nodes, may=may, at_most=3, eventually_always=[reached]))
-    hint = closing(repr(result)).text.partition(" hint ")[2]
+    hint = closing(repr(result)).text.partition(" note ")[2]
     assert "unlock" in hint if is_named else not hint
 
 

@@ -60,7 +60,7 @@ def test_piped_output_has_no_trailing_spaces(command, tmp_path):
 
 def test_each_world_labels_its_own_assumptions(tmp_path):
     output = roamcheck("check", "child-above-parent", "--world", "both", cwd=tmp_path).stdout
-    expected = r"assumes disconnects may be noticed late.* ideal .* assumes: .* noticed at once"
+    expected = r"relies on disconnects may be noticed late.* ideal .* assumes: .* noticed at once"
     assert re.search(expected, closing(output).text)
 
 

@@ -76,7 +76,7 @@ def examine_target(
             on_found = None if results or is_quiet else announce  # only in the first world
             results.append(question.examine(system, limit, progress, on_found))
         if not is_quiet:
-            warn_if_stopped(target, results[-1], limits)
+            warn_if_stopped(target, results[-1], limits, not reporter.lines.quiet)
         if results[-1].stats.interrupted:
             break
     return results
@@ -160,8 +160,13 @@ def is_violated_by_loss(result: Result) -> bool:
     return not result.system.learned.clock_readers
 
 
-def warn_if_stopped(target: str, result: Result, options: EngineOptions) -> None:
-    """Say why a search ended early, unless a violation ended it."""
+def warn_if_stopped(
+    target: str, result: Result, options: EngineOptions, has_block: bool = False
+) -> None:
+    """Say why a search ended early, unless a violation ended it or the closing block says why."""
+    is_in_block = result.stats.limit or result.stats.time_limit or not result.traces
+    if has_block and is_in_block and not checkpoint_file(options):
+        return
     # An exception in a handler normally ends the search. If the search instead went on without the
     # steps that raise, the verdicts have `excludes_exceptions` set.
     is_past_failures = any(prop.excludes_exceptions for prop in result.properties.values())

@@ -111,7 +111,7 @@ class CheckWorkers:
                 results = self.from_worker(task, show)
             if results:
                 for each in () if is_quiet else results:
-                    warn_if_stopped(name, each, question.limits())
+                    warn_if_stopped(name, each, question.limits(), not self.reporter.lines.quiet)
                 return results
         return examine_target(self.reporter, question, name, is_quiet)
 

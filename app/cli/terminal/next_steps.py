@@ -14,9 +14,10 @@ import click
 from click.core import ParameterSource
 
 from roamcheck.checker.core.results.result import Result
-from roamcheck.checker.support.facts import Fact, as_fact
+from roamcheck.checker.support.facts import Fact
 from roamcheck.checker.verdicts.ending import Command, Ending, Word
-from roamcheck.checker.verdicts.gate import OR_ACCEPT
+from roamcheck.checker.verdicts.exit_code import ExitCode
+from roamcheck.checker.verdicts.gate import ACCEPT, Accepting
 lazy from roamcheck.checker.counterexamples.traces.trace import TraceSource
 lazy from roamcheck.checker.questions.checks import Check, Deviations, GraphScopes
 
@@ -69,8 +70,8 @@ def accepting(ending: Ending, result: Result) -> Ending:
     if not labels:
         return ending
     options = [word for label in labels for word in ("--accept", label)]
-    command = again(*options, purpose="or accept what you know to be harmless")
-    facts = [fact for fact in ending.facts if as_fact(fact).label != OR_ACCEPT]
+    command = again(*options, purpose=f"to {ACCEPT}")
+    facts = [fact for fact in ending.facts if not isinstance(fact, Accepting)]
     return ending._replace(facts=facts).adding(commands=[command])
 
 
@@ -86,7 +87,7 @@ def overall(endings: Sequence[Ending], targets: int) -> Ending:
     count = sum(each.word is worst.word for each in endings)
     ending = worst._replace(headline=f"{count} of {targets} models", facts=facts)
     if worst.cause:
-        ending = ending._replace(headline=f"{ending.headline}; {worst.headline}")
+        ending = ending._replace(headline=f"{ending.headline}; {worst.headline}", facts=facts[1:])
     if len(endings) >= targets:
         return ending
     missing = f"{targets - len(endings)} of {targets} models got no verdict"
@@ -117,6 +118,20 @@ def model_flags(question: Check | Deviations | GraphScopes, result: Result) -> l
         "--losses": [] if question.losses is None else [str(question.losses)],
     }
     return [word for flag, given in values.items() for value in given for word in (flag, value)]
+
+
+def further_command(result: Result) -> list[Command]:
+    """Return the current command with more room, if its own limit has left `result` undecided."""
+    stats = result.stats
+    if stats.complete or result.exit_code is not ExitCode.UNDECIDED:
+        return []
+    params = click.get_current_context().params
+    reached = {"max_states": stats.states, "max_depth": stats.depth, "seconds": stats.time_limit}
+    for name, amount in reached.items():
+        if (limit := params.get(name)) and (amount or 0) >= limit:
+            more = round(limit * (2 if name == "max_depth" else 10)) or 1
+            return [again(f"--{name.replace('_', '-')}", str(more), purpose="to search further")]
+    return []
 
 
 def details_command() -> list[Command]:

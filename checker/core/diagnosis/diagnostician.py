@@ -18,7 +18,7 @@ from roamcheck.checker.support.system_memory import OUT_OF_MEMORY
 from roamcheck.checker.support.text import escape_controls, wrap_words
 from roamcheck.checker.support.time_limit import is_out_of_time, run_in_overtime
 from roamcheck.checker.verdicts.exit_code import ExitCode
-from roamcheck.checker.verdicts.verdict import Progress
+from roamcheck.checker.verdicts.verdict import NOT_FINISHED, Progress
 from roamcheck.nodes.support.records import record
 lazy from roamcheck.checker.verdicts.diagnosis import Diagnosis
 
@@ -26,7 +26,6 @@ from .deadline import OutOfTime
 lazy from .explain import diagnose
 
 NOTE_WIDTH = 80
-UNFINISHED = "the search did not finish"
 # The most states that one trial search may count. It is low, since the real search may yet finish.
 NOTE_EFFORT = 4_000
 OVERTIME = 2.0  # the seconds that a diagnosis may take after `--seconds` or Ctrl-C
@@ -81,12 +80,14 @@ class Diagnostician:
     def explained(self, result: Result) -> Result:
         """Return the result with its diagnosis, if a limit stopped the search."""
         system = self.builder.system
-        if not isinstance(system, NetworkSystem):
-            return result
         why = self.why_stopped(result)
         stats = result.stats
+        if why and stats.is_stopped and stats.stopped is None:
+            stats = replace(stats, limit=self.limit_of(result))
+        if not isinstance(system, NetworkSystem):
+            return replace(result, stats=stats)
         if stats.stopped is None and (why or stats.interrupted):
-            stats = replace(stats, stopped=f"{UNFINISHED}: {why}" if why else UNFINISHED)
+            stats = replace(stats, stopped=f"{NOT_FINISHED}: {why}" if why else NOT_FINISHED)
         try:
             if why is not None:
                 diagnosis = diagnose(system, stats.states)

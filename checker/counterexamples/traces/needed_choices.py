@@ -5,8 +5,9 @@ Such a failure may never show when the user runs the same code, which makes it l
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
+from itertools import islice
 from typing import Any
 
 from roamcheck.checker.support.facts import Fact
@@ -14,7 +15,7 @@ from roamcheck.checker.support.output import HandlerOutput
 from roamcheck.model.classes.choices import runs
 from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.compiler.steps import action_of
-from roamcheck.model.interface import State
+from roamcheck.model.interface import PropertyKind, State
 from roamcheck.nodes.handlers import MAY_BRANCH
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.snapshot import unpack
@@ -27,6 +28,7 @@ from .trace import Trace, TraceStep
 
 LAST_STEPS = 30  # earlier choices are not examined
 MAX_STATES = 20  # that are followed side by side
+MAX_SEARCHED = 50  # the states after another outcome, if the trace cannot go on from it
 
 
 def choice_hints(trace: Trace) -> list[str]:
@@ -38,10 +40,14 @@ def choice_hints(trace: Trace) -> list[str]:
         HandlerOutput().diverted(runs_own_handlers=True),
     ):
         for step in reversed(trace.steps[-LAST_STEPS:]):
+            # A cycle counts only if no draw can leave it, so luck cannot help within it.
+            is_in_cycle = trace.loop_start is not None and step.number > trace.loop_start
+            if is_in_cycle and step.presenter.choices(step):
+                continue
             others = [each for each in outcomes(step, step.before) if each.index != step.index]
             rest = [s for each in trace.steps[step.number :] for s in (*each.ticks, each)]
             if others and (need := needed(step)) and not all(fails(trace, o, rest) for o in others):
-                return [Fact("hint", f"step {step.number} needs {need}")]
+                return [Fact("note", f"step {step.number} needs {need}")]
     return []
 
 
@@ -83,18 +89,42 @@ def needed(step: TraceStep) -> str | None:
 
 
 def fails(trace: Trace, first: TraceStep, rest: list[TraceStep]) -> bool:
-    """Return whether the actions of `rest` can follow `first`, and end as the trace does."""
+    """Return whether the property fails after `first` too.
+
+    The actions of `rest` are tried first. If they cannot follow, any nearby failure counts.
+    """
     ends = [first]
     for step in rest:
         states = {each.after: None for each in ends if each.error is None}
         ends = [done for state in states for done in outcomes(step, state)][:MAX_STATES]
-    if trace.error or trace.prop is None or trace.violation is None:
-        return any(each.error for each in ends)
-    false = false_predicates(
-        trace.model, trace.prop, trace.violation, trace.vectors, trace.loop_start
-    )
+    is_false = failure_test(trace)
+    if ends:
+        return any(map(is_false, ends))
+    is_invariant = trace.error or (trace.prop and trace.prop.kind is PropertyKind.EVERY_STATE)
+    reached = [first]
+    seen = {first.after}
+    for step in islice(reached, MAX_SEARCHED):  # the list grows
+        indices = range(0 if step.error else len(step.model.steps))
+        tried = (execute_step(step.presenter, step.model, 0, i, step.after) for i in indices)
+        following = [each for each in tried if isinstance(each, TraceStep)]
+        if is_false(step) and (is_invariant or not following):
+            return True
+        for each in following:
+            if each.error or each.after not in seen:
+                seen.add(each.after)
+                reached.append(each)
+    return all(map(is_false, reached))
+
+
+def failure_test(trace: Trace) -> Callable[[TraceStep], bool]:
+    """Return a test of whether a step ends as the trace does, perhaps at another node."""
+    prop = trace.prop
+    if trace.error or prop is None or trace.violation is None:
+        return lambda step: step.error is not None
+    false = false_predicates(trace.model, prop, trace.violation, trace.vectors, trace.loop_start)
     predicates = [predicate for predicate, _ in false]
-    return any(
-        not predicates or any(p.fails(tuple(end.after[s] for s in p.reads)) for p in predicates)
-        for end in ends
+    if prop.kind in (PropertyKind.EVERY_STATE, PropertyKind.QUIESCENT):
+        predicates = [*prop.predicates]
+    return lambda step: (
+        not predicates or any(p.fails(tuple(step.after[s] for s in p.reads)) for p in predicates)
     )

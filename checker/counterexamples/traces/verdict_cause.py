@@ -73,7 +73,7 @@ def narrowed_to(trace: Trace, heading: Iterable[str]) -> list[str]:
     """
     facts = [as_coverage(f) if f.label == "assumes" else f for f in map(as_fact, heading)]
     used = "; ".join(trace.system.used_assumptions(trace))
-    return [*facts, Fact("assumes", used, f"the trace assumes: {used}")] if used else [*facts]
+    return [*facts, Fact("relies on", used, f"the trace assumes: {used}")] if used else [*facts]
 
 
 def idle_hints(trace: Trace) -> list[str]:
@@ -108,4 +108,4 @@ def start_hints(trace: Trace) -> list[str]:
         f"{trace.shown_name} is false before anything has happened, and `always` means every state."
         " If it has only to become true, list it under eventually_always="
     )
-    return [Fact("hint", text)]
+    return [Fact("advice", text)]

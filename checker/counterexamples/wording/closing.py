@@ -81,7 +81,8 @@ def closing_text(ending: Ending, is_verbose: bool = False) -> str:
     facts = [f.reworded(f.label, as_keywords(f.text)) for f in map(as_fact, ending.facts)]
     # The cause of a failure is the user's own text, so flags in it are not translated.
     cause = ending.cause if ending.word is Word.FAILED else as_keywords(ending.cause)
-    ending = ending._replace(cause=cause, facts=facts, exit_code=None)
+    headline = as_keywords(ending.headline)
+    ending = ending._replace(headline=headline, cause=cause, facts=facts, exit_code=None)
     return "\n".join(closing_lines(ending, is_verbose))
 
 

@@ -98,9 +98,9 @@ def test_first_reports_the_violation_and_explains_what_is_undecided(roamcheck, m
 
 
 def test_limit_is_named(roamcheck, model):
-    with pytest.raises(pytest.fail.Exception, match="stopped at max_states=3"):
+    with pytest.raises(pytest.fail.Exception, match="after 3 states by max_states="):
         roamcheck(model, max_states=3).holds("positive")
-    with pytest.raises(pytest.fail.Exception, match="stopped at max_states=3"):
+    with pytest.raises(pytest.fail.Exception, match="after 3 states by max_states="):
         roamcheck(model, max_states=3).counts(states=100)
 
 

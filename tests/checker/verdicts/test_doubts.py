@@ -92,7 +92,7 @@ def test_pytest_warns_at_the_line_of_the_test(roamcheck):
 
 @pytest.mark.filterwarnings("ignore::roamcheck.RoamcheckWarning")
 def test_pytest_fails_on_a_doubt(roamcheck):
-    with pytest.raises(pytest.fail.Exception, match=r"in doubt: .*never happens"):
+    with pytest.raises(pytest.fail.Exception, match=r"in doubt\nwarning: .*never happens"):
         roamcheck(network(always=[small], moves=[never_moves])).holds()
 
 

@@ -23,10 +23,9 @@ def test_a_subject_is_accepted_only_by_its_whole_name(label, is_accepted):
 @pytest.mark.parametrize("has_passed", [False, True])
 def test_only_a_pass_has_notes_and_advice(has_passed):
     gate = Gate(accept=("unused-handler", "unused-move"))
-    always = [Fact("accepted", "unused-handler"), Fact("warnings", "vacuous")]
     note = Fact("note", "unused-move is accepted, but there was no such warning")
-    after_a_pass = [note, *gate.advice([VACUOUS])] if has_passed else []
-    assert gate.facts([VACUOUS, MISTAKE], has_passed) == always + after_a_pass
+    rest = [note, *gate.advice([VACUOUS])] if has_passed else [Fact("warnings", "vacuous")]
+    assert gate.facts([VACUOUS, MISTAKE], has_passed) == [Fact("accepted", "unused-handler"), *rest]
 
 
 @pytest.mark.parametrize(

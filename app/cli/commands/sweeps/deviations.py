@@ -133,7 +133,7 @@ def gated_conclusion(conclusion: dict[str, Any], gate: Gate) -> dict[str, Any]:
     result = json.loads(row["result"] or "")
     withdrawn = GateFacts.of(row).withdrawn
     rows = [
-        [cells[0], "unknown", "", prop["why"]] if name in withdrawn else cells
+        [cells[0], "undecided", "", prop["why"]] if name in withdrawn else cells
         for cells, (name, prop) in zip(
             conclusion["rows"], result["properties"].items(), strict=True
         )

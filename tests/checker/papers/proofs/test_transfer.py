@@ -197,7 +197,7 @@ def test_a_mutant_that_departs_is_violated_or_unknown_and_its_step_is_printed(se
     text = " ".join(process.stdout.split())
     assert process.returncode == 1
     assert "violated" in text
-    assert "unknown" in text
+    assert "undecided" in text
     assert "the last step stands for receive pub" in text
     assert "theorems" not in text
 

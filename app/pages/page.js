@@ -293,6 +293,9 @@ if ($("unfold")) $("unfold").onchange = () => go(all("ol button[data-step]").fin
 $("back").onclick = () => go(current - 1);
 $("forward").onclick = () => go(current + 1);
 
-const linkedStep = parseInt(location.hash.slice(1), 10);
-if (linkedStep >= 0 && linkedStep <= data.numbers[last]) current = data.numbers.findIndex((number) => number >= linkedStep);
-show();
+function followAddress(scroll) { // a number that is no step leaves the selection as it is
+  const row = data.numbers.findIndex((number) => number >= parseInt(location.hash.slice(1), 10));
+  go(row < 0 ? current : row, scroll);
+}
+addEventListener("hashchange", () => followAddress(true));
+followAddress(false);

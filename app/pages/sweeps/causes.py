@@ -9,7 +9,7 @@ import ast
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -17,7 +17,8 @@ from roamcheck.app.pages import page
 from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.view import TraceView
 from roamcheck.checker import recordings
-from roamcheck.checker.counterexamples.traces.stored.listing import ending_lines, step_line
+from roamcheck.checker.counterexamples.traces.stored.listing import unexecuted_text
+from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.papers.coverage.instrumentation import source, tags
 from roamcheck.checker.papers.coverage.line_tags import (
     Lines,
@@ -50,7 +51,7 @@ class Traces:
     texts: Mapping[str, str]  # the content of each trace file, by `trace_name`
     model: str | None = None  # the user's model file; its traces cannot be drawn without it
     on_progress: Callable[[str], None] = lambda _: None
-    # In a sweep of several models, maps a cause's "place" column to its model's file.
+    # In a sweep of several models, maps each `stored_target` to the file that the user names.
     targets: Mapping[str, str] = field(default_factory=dict)
     drawn: int = 0
     obstacles: list[str] = field(default_factory=list)  # why traces were not replayed
@@ -58,8 +59,22 @@ class Traces:
     def draw(self, cause: Row) -> tuple[str, str]:
         self.drawn += 1
         self.on_progress(f"drawing trace {self.drawn:,}")
-        model = self.targets.get(cause.get("place", ""), self.model)
-        return drawing(cause, self.texts[trace_name(dict(cause))], model, self.obstacles)
+        text = self.texts[trace_name(dict(cause))]
+        return drawing(cause, text, self.model_of(cause), self.obstacles)
+
+    def listing(self, cause: Row, text: str) -> str:
+        """Return the HTML of the trace `text`, which has this cause, as `replay` prints it."""
+        whole = partial(Trace.text, is_whole=True)
+        printed, remark = replayed(cause, text, self.model_of(cause), self.obstacles, whole)
+        return listed_steps(text, printed, remark)
+
+    def model_of(self, cause: Row) -> str | None:
+        return self.targets.get(stored_target(cause), self.model)
+
+
+def stored_target(row: Row) -> str:
+    """Return the variant or model that a row is about, as the sweep was given it."""
+    return row.get("variant") or row.get("place") or ""
 
 
 def render_causes(causes: Sequence[Row], traces: Traces) -> str:
@@ -130,18 +145,21 @@ def listed_cause(cause: Row) -> str:
 def drawn_cause(cause: Row, traces: Traces, is_open: bool) -> str:
     sentence, body = traces.draw(cause)
     heading = f"<b>{prose(sentence)}</b><small>{escape(extent(cause))}</small>"
-    return (
-        f'<details class="cause"{" open" if is_open else ""}><summary>{heading}</summary>'
-        f"{body}</details>"
-    )
+    return cause_box(heading, body, is_open)
+
+
+def cause_box(heading: str, body: str, is_open: bool = False) -> str:
+    """Return a box that unfolds to show `body`. Both texts are already HTML."""
+    state = " open" if is_open else ""
+    return f'<details class="cause"{state}><summary>{heading}</summary>{body}</details>'
 
 
 def drawing(cause: Row, text: str, model: str | None, obstacles: list[str]) -> tuple[str, str]:
     """Return a sentence on the violation, and the HTML of its trace, pseudocode and command."""
-    view = replayed(cause, text, model, obstacles)
-    if isinstance(view, str):
+    view, remark = replayed(cause, text, model, obstacles, view_of)
+    if view is None:
         sentence = failure_text(cause)
-        trace = f'<p class="over">{prose(view)}</p>{recorded_steps(text)}'
+        trace = listed_steps(text, None, remark)
     else:
         if cause.get("local_file") == UNKNOWN_FILE:
             cause["local_file"] = model  # it has replayed the trace
@@ -155,15 +173,17 @@ def drawing(cause: Row, text: str, model: str | None, obstacles: list[str]) -> t
 # ---- the trace -----------------------------------------------------------------------------------
 
 
-def replayed(cause: Row, text: str, model: str | None, obstacles: list[str]) -> TraceView | str:
-    """Replay a cause's trace and return its view, or else a sentence on why it was not replayed.
+def replayed[T](
+    cause: Row, text: str, model: str | None, obstacles: list[str], show: Callable[[Trace], T]
+) -> tuple[T | None, str]:
+    """Replay a trace, and return `show` of it and "", or else None and why it was not replayed.
 
     If the replay fails, the reason is also appended to `obstacles`. A user's code is run only if
     the user names its file as `model`. Raises RoamcheckError if `model` cannot be loaded.
     """
     is_variant = "+" in cause.get("protocol", "")
     if ("network" in cause or is_variant) and model is None:
-        return "These are the recorded steps. To draw them, pass --model FILE.py to the report."
+        return None, "To replay these recorded steps, pass --model FILE.py to the report."
     with TemporaryDirectory(prefix="roamcheck-report-") as folder:
         path = Path(folder, "trace.jsonl")
         write_file(path, text)
@@ -173,11 +193,11 @@ def replayed(cause: Row, text: str, model: str | None, obstacles: list[str]) -> 
                 str(path), target, protocol=model if is_variant else None
             )
             if not (reason := recordings.protocol_change(system, recording)):
-                return view_of(recordings.replay_loaded(system, recording))
+                return show(recordings.replay_loaded(system, recording)), ""
         except RoamcheckError as error:
             reason = str(error).replace(f"{path}: ", "")
     obstacles.append(reason)
-    return f"These are the recorded steps. They could not be replayed: {reason}"
+    return None, f"These recorded steps could not be replayed: {reason}"
 
 
 def critical_step(view: TraceView) -> str:
@@ -188,17 +208,16 @@ def critical_step(view: TraceView) -> str:
     return f"Step {number} runs {lines}."
 
 
-def recorded_steps(text: str) -> str:
-    """Return an HTML listing of the steps in the trace file, without loading the model."""
+def listed_steps(text: str, printed: str | None, remark: str) -> str:
+    """Return HTML of a trace file's start and its steps: the `printed` ones, or as recorded."""
+    above = remark and f'<p class="over">{prose(remark)}</p>'
     try:
         recording = recordings.parse_recording(text, "the trace")
     except RoamcheckError:
-        return f"<pre>{escape(text)}</pre>"
-    listing = "\n".join(
-        [*map(step_line, recording.steps), *ending_lines(recording, "not replayed")]
-    )
+        return f"{above}<pre>{escape(text)}</pre>"
     scenario = getattr(recording.header, "scenario", None)  # a network's trace has none
-    return f"{'' if scenario is None else start_strip(scenario)}<pre>{escape(listing)}</pre>"
+    start = "" if scenario is None else start_strip(scenario)
+    return f"{above}{start}<pre>{escape(printed or unexecuted_text(recording))}</pre>"
 
 
 # ---- the pseudocode ------------------------------------------------------------------------------

@@ -14,7 +14,7 @@ from roamcheck.checker.support.text import plural
 from roamcheck.checker.sweeps.report.wording.changes import Entry
 from roamcheck.checker.sweeps.report.wording.overview import Row
 
-from .causes import Traces, replay_hint
+from .causes import Traces, cause_box, replay_hint
 
 MAX_DRAWN_CHARACTERS = 1_000_000  # of drawn traces; broken and fixed each get this much
 
@@ -45,9 +45,7 @@ class ChangeRows:
         if row is None:
             return f'<div class="cause">{heading}</div>'
         heading += f"<small>{prose(row['description'] or '')}</small>"
-        state = " open" if row is self.first and row["change"] == "broken" else ""
-        content = f"<summary>{heading}</summary>{self.trace(row)}"
-        return f'<details class="cause"{state}>{content}</details>'
+        return cause_box(heading, self.trace(row), row is self.first and row["change"] == "broken")
 
     def trace(self, row: Row) -> str:
         steps = plural(row["length"], "step")

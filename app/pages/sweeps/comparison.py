@@ -17,7 +17,7 @@ from roamcheck.checker.sweeps.comparison.result import Change, Comparison
 from roamcheck.checker.sweeps.comparison.verdict import as_argument
 from roamcheck.checker.sweeps.stores.locations import path_between
 
-from .causes import drawing
+from .causes import cause_box, drawing
 from .page import folded, note, paragraphs, report_page, table, text_table
 
 # The most traces to draw for each property in a section, such as "Broken". Each takes up to a
@@ -136,9 +136,7 @@ class Section(NamedTuple):
             for before, word in pairwise(("", *change.replay))
         )
         command = escape(shell_command("roamcheck", *words))
-        state = " open" if number == 0 else ""
-        content = f"<summary>{heading}</summary>{trace}<code>{command}</code>"
-        return f'<details class="cause"{state}>{content}</details>'
+        return cause_box(heading, f"{trace}<code>{command}</code>", is_open=number == 0)
 
 
 def drawn(change: Change) -> str:

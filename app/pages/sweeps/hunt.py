@@ -31,7 +31,7 @@ from roamcheck.checker.sweeps.report.wording.hunt_overview import (
 from roamcheck.checker.sweeps.report.wording.overview import Row
 from roamcheck.spec.readings import READINGS
 
-from .causes import MAX_DRAWN_CAUSES, Traces, failure_text
+from .causes import MAX_DRAWN_CAUSES, Traces, cause_box, failure_text
 from .costs import cost_section
 from .headline import with_headline
 from .other_seeds import OtherSeeds
@@ -131,12 +131,12 @@ def cause_lists(
 def cause_item(
     cause: Row, extent: str, traces: Traces, is_open: bool, seeds: OtherSeeds | None = None
 ) -> str:
-    links, listings = seeds.render(cause) if seeds else ("", "")
+    has_room = traces.drawn < MAX_DRAWN_CAUSES
+    links, listings = seeds.render(cause, traces) if seeds and has_room else ("", "")
     title = prose(hunt_overview.cause_title(cause))
     css_class = ' class="broken"' if cause["blame"] == "own" else ""
-    heading = f"<summary><b{css_class}>{title}</b><small>{prose(extent)}{links}</small></summary>"
-    body = "".join(example(cause, traces)) + listings
-    return f'<details class="cause"{" open" if is_open else ""}>{heading}{body}</details>'
+    heading = f"<b{css_class}>{title}</b><small>{prose(extent)}{links}</small>"
+    return cause_box(heading, "".join(example(cause, traces)) + listings, is_open)
 
 
 def example(cause: Row, traces: Traces) -> Iterator[str]:
@@ -191,13 +191,15 @@ def plot(hunt: Discoveries) -> str:
     for name, curve in (("causes", hunt.causes), ("kinds", hunt.kinds)):
         points = coordinates((x(seeds), y(count)) for seeds, count in curve.corners())
         parts.append(f'<polyline class="{name}" points="{points}"/>')
-    return (
-        f"<figure><figcaption><b>{escape(hunt.label)}</b><br>"
-        '<span class="causes">causes, in the shrunk seeds</span> '
-        '<span class="kinds">kinds of failure, in all seeds</span></figcaption>'
-        f'<svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img" aria-label="causes found against seeds">'
-        f"{''.join(parts)}</svg></figure>"
-    )
+    caption = f'<b>{escape(hunt.label)}</b><br><span class="causes">causes, in the shrunk seeds'
+    caption += '</span> <span class="kinds">kinds of failure, in all seeds</span>'
+    return figure(caption, "causes found against seeds", parts)
+
+
+def figure(caption: str, label: str, parts: list[str]) -> str:
+    """Return a plot of the SVG `parts`. `caption` is HTML, and `label` is for screen readers."""
+    svg = f'<svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img" aria-label="{escape(label)}">'
+    return f"<figure><figcaption>{caption}</figcaption>{svg}{''.join(parts)}</svg></figure>"
 
 
 def grid(unit: str, columns: dict[float, str], rows: dict[float, str]) -> Iterator[str]:
@@ -248,9 +250,6 @@ def convergence_plot(hunt: Row) -> str:
             )
             dot = f'class="{name}" cx="{left:.1f}" cy="{top:.1f}" r="3.5"'
             parts.append(f"<circle {dot}><title>{title}</title></circle>")
-    return (
-        f"<figure><figcaption><b>{escape(hunt['label'])}</b><br>seconds to converge: "
-        '<span class="slowest">slowest</span> <span class="median">median</span></figcaption>'
-        f'<svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img" aria-label="convergence against nodes">'
-        f"{''.join(parts)}</svg></figure>"
-    )
+    legend = '<span class="slowest">slowest</span> <span class="median">median</span>'
+    caption = f"<b>{escape(hunt['label'])}</b><br>seconds to converge: {legend}"
+    return figure(caption, "convergence against nodes", parts)

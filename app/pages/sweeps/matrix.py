@@ -14,8 +14,8 @@ from roamcheck.checker.sweeps.report.wording import hunt_overview, matrix
 from roamcheck.checker.sweeps.report.wording.overview import Row
 from roamcheck.checker.sweeps.schema import shown_warnings
 
-from .causes import MAX_DRAWN_CAUSES, Traces, failure_text, replay_hint
-from .hunt import BOTTOM, HEIGHT, LEFT, RIGHT, TOP, WIDTH, grid, rates_by_cell
+from .causes import MAX_DRAWN_CAUSES, Traces, cause_box, failure_text, replay_hint
+from .hunt import BOTTOM, LEFT, RIGHT, TOP, figure, grid, rates_by_cell
 from .page import combinations, document, errors, note, text_table
 
 # Okabe and Ito's colours. Curves often coincide, so each also has dashes of its own.
@@ -88,11 +88,8 @@ def trace_items(table: Row, traces: Traces) -> Iterator[str]:
         body = replay_hint(row)
         if traces.drawn < MAX_DRAWN_CAUSES:
             sentence, body = traces.draw(row)
-        yield (
-            f'<details class="cause"><summary><b>{escape(matrix.trace_title(row))}</b>'
-            f"<small>{prose(sentence)}</small></summary>"
-            f'<div class="linked" id="t{anchor}">{body}</div></details>'
-        )
+        heading = f"<b>{escape(matrix.trace_title(row))}</b><small>{prose(sentence)}</small>"
+        yield cause_box(heading, f'<div class="linked" id="t{anchor}">{body}</div>')
 
 
 def cost_plot(plot: matrix.CostPlot, models: list[str]) -> str:
@@ -128,8 +125,5 @@ def cost_plot(plot: matrix.CostPlot, models: list[str]) -> str:
         )
         keys.append(f"<span {colour}>{escape(model)} ({curve[max(curve)]:.1f})</span>")
     caption = f"{plot.title}, on a log scale (at {measured[-1]} {plot.unit})"
-    return (
-        f"<figure><figcaption><b>{escape('; '.join(plot.columns))}</b><br>{escape(caption)}<br>"
-        f'{" ".join(keys)}</figcaption><svg viewBox="0 0 {WIDTH} {HEIGHT}" role="img"'
-        f' aria-label="{escape(plot.title)}">{"".join(parts)}</svg></figure>'
-    )
+    heading = f"<b>{escape('; '.join(plot.columns))}</b><br>{escape(caption)}"
+    return figure(f"{heading}<br>{' '.join(keys)}", plot.title, parts)

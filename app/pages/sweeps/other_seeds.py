@@ -1,6 +1,6 @@
 """List the shrunk seeds of a hunt's cause besides its example, since they may show other bugs.
 
-The page has their recorded steps, which need no replay, and no file beside the page.
+The page has their steps as text, which is much smaller than a chart.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from roamcheck.checker.sweeps.report.wording.overview import Row
 from roamcheck.checker.sweeps.schema import JobRow
 from roamcheck.checker.sweeps.stores.local_store import FINDINGS
 
-from .causes import recorded_steps, replay_hint
+from .causes import Traces, replay_hint
 
 MAX_LISTED = 5  # for each cause
 
@@ -28,7 +28,7 @@ class OtherSeeds:
     hunts: Sequence[Row]  # by the number of the configuration
     findings: Sequence[JobRow]
 
-    def render(self, cause: Row) -> tuple[str, str]:
+    def render(self, cause: Row, traces: Traces) -> tuple[str, str]:
         """Return the HTML of a sentence with a link to each other seed, and of the seeds' steps."""
         rows = [row for row in self.findings if self.is_other_example(row, cause)]
         if cause["suspected"] or not rows:
@@ -42,7 +42,7 @@ class OtherSeeds:
             links.append(f'<a href="#{anchor}">{name}</a>')
             steps = f"<pre>{escape(row['scenario_text'] or '')}</pre>"  # a mutant has no trace
             if violation["trace"]:
-                steps = recorded_steps(violation["trace"])
+                steps = traces.listing(cause, violation["trace"])
             path = Path(self.location, FINDINGS, trace_file(row, violation["property"]))
             command = replay_hint({**cause, "trace": str(path)}) if path.exists() else ""
             body = f'<div id="{anchor}" class="linked">{steps}{command}</div>'

@@ -67,7 +67,7 @@ def assert_listed(text, trace):
     assert [row.split()[0] for row in rows[1 : len(steps) + 1]] == [
         str(number) for number in range(1, len(steps) + 1)
     ]
-    assert f"recorded violation of {header['property']}, not confirmed" in text
+    assert f"recorded violation of {header['property']}, not confirmed: it fails at" in text
     assert NOT_EXECUTED in rows
 
 

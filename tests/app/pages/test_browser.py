@@ -205,7 +205,9 @@ def test_a_grid_opens_with_the_terminals_sentence_and_links_its_seeds(tab, tmp_p
     link.click()
     _, *command = tab.locator(":target code").inner_text().split()
     assert is_on_screen(tab, tab.locator(":target pre"))
-    assert roamcheck(*command, cwd=tmp_path).returncode == 0
+    replayed = roamcheck(*command, cwd=tmp_path).stdout
+    assert " ".join(tab.locator(":target pre").inner_text().split()) in " ".join(replayed.split())
+    assert re.search(r"of 10 runs.* of 5 seeds per workload", tab.inner_text("body"), re.DOTALL)
 
 
 def test_a_comparison_opens_with_its_changes_and_draws_each_property(tab, tmp_path):
@@ -331,7 +333,7 @@ def test_page_draws_partitions_connections_and_time(tab: Any, tmp_path: Path) ->
     assert "its connection 0 to a has ended" in tab.locator("#net").inner_text()
     marks = ("tick", "partition", "connection.live", "connection.ended")
     assert [tab.locator(f".wide .{mark}").count() for mark in marks] == [1, 1, 4, 2]
-    tab.keyboard.press("End")
+    tab.goto(tab.url.replace("#6", "#10"))  # as when the address is edited: no reload
     assert tab.locator("#net .wall").count() == 1
     assert "late on connection 1 is held" in tab.locator("#in-flight").inner_text()
 

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from roamcheck.checker.counterexamples.wording.display import display_violation
 from roamcheck.checker.support.text import plural
+from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.checker.verdicts.verdict import NONTERMINATION
 from roamcheck.model.network import TERMINATES
 from roamcheck.nodes.support.quoting import printable
@@ -34,7 +36,11 @@ def ending_lines(recording: Recording, remark: str) -> Iterator[str]:
         name = printable(str(header.property))
         if name == "rests" and header.violation.conjunct == NONTERMINATION:
             name = TERMINATES  # a user's own property may be called "rests" too
-        yield f"recorded violation of {name}, {remark}: {display_violation(header.violation)}"
+        shown = display_violation(header.violation)
+        if shown.conjunct != NONTERMINATION and name != NO_EXCEPTION:
+            # The file does not tell whether this text says what should hold or what went wrong.
+            shown = replace(shown, conjunct=f'it fails at the check "{shown.conjunct}"')
+        yield f"recorded violation of {name}, {remark}: {shown}"
 
 
 def title_line(recording: Recording) -> str:

@@ -215,7 +215,7 @@ def outcome_sentence(hunt: Row, causes: list[Row]) -> str:
     runs = hunt["seeds"] - hunt["errors"]
     if not runs:
         return f"{hunt['label']} has run no seed to its end."
-    seeds = plural(runs, "seed")
+    seeds = plural(runs, "run" if "cells" in hunt else "seed")  # a grid's cells share the seeds
     phrases = {
         "violated": "violates a property in",
         "suspected": "is suspected of never settling in",
@@ -451,6 +451,7 @@ def discoveries(summary: HuntSummary) -> list[Discoveries]:
 
 def stopping_sentences(summary: HuntSummary) -> Iterator[str]:
     """Yield advice on whether more seeds are likely to find new failures."""
+    is_grid = any("cells" in hunt for hunt in summary.hunts)
     for label, causes, kinds in discoveries(summary):
         # Causes seen only once suggest that others are still unseen (the Good-Turing estimate).
         once = sum(c["label"] == label and c["shrunk"] == 1 for c in summary.causes)
@@ -458,7 +459,8 @@ def stopping_sentences(summary: HuntSummary) -> Iterator[str]:
         is_recent = 2 * max(kinds.found + causes.found) > kinds.seeds
         advice = "keep hunting" if is_recent or once else "more seeds may add little"
         sentence = f"{label}: {advice}. It took {kinds.found[-1]:,} of"
-        sentence += f" {plural(kinds.seeds, 'seed')} to find the latest kind of failure"
+        sentence += f" {plural(kinds.seeds, 'seed')}{' per workload' if is_grid else ''}"
+        sentence += " to find the latest kind of failure"
         if causes.found:
             sentence += f", and {causes.found[-1]:,} to find the latest cause"
         if once:

@@ -232,6 +232,15 @@ def test_page_of_a_variant_draws_its_traces_only_if_it_is_named(tmp_path):
     assert roamcheck(*command, cwd=tmp_path).returncode == 0
 
 
+def test_page_draws_the_traces_of_several_variants(tmp_path):
+    (tmp_path / "a.py").write_text(NEVER_CLOSER)
+    (tmp_path / "b.py").write_text(NEVER_CLOSER.replace("protocol =", "named ="))
+    files = tmp_path / "a.py", f"{tmp_path / 'b.py'}:named"
+    folder = sweep(tmp_path / "out", "broker-migration", files)
+    _, page = page_of(folder, tmp_path, "--model", files[0], "--model", tmp_path / "b.py")
+    assert page.count('class="chart"') == page.count('<details class="cause"') > 1
+
+
 def test_cell_names_everything_that_does_not_hold():
     assert str(Counts(holds=3)) == "holds in all 3"
     assert str(Counts(undecided=1, holds=2)) == "undecided in 1 of 3, holds in 2"

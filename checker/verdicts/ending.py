@@ -70,7 +70,7 @@ class Clue(NamedTuple):
     """A fact about one step of a counterexample, which helps to find the mistake.
 
     Attributes:
-        kind: "route", "fate", "write" or "send".
+        kind: "route", "fate", "write", "send" or "timer".
         step: The step's number in the trace. Step 0 is the start of the nodes.
         lines: The statements concerned, in the order in which they have run.
     """

@@ -1,10 +1,11 @@
-"""Explain a counterexample with up to two *clues*, each of which names a step and a source line.
+"""Explain a counterexample with a few *clues*, each of which names a step and a source line.
 
 `finder.py` chooses the clues. They come from the values in the trace (`values.py`), and from
 running its steps again (`recording.py`):
 
 * `fates.py` tells what became of a missing event, or of a lost message.
 * `writes.py` finds the last write to the data that the violated property read.
+* `timers.py` tells why a timer has fired.
 * `reruns.py` tells whether a lost message matters, by letting it arrive.
 * `losses.py` uses such runs to find the losses that the violation needs, which come first.
 

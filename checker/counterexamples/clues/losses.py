@@ -47,7 +47,7 @@ class Blame(NamedTuple):
 def blame_losses(case: Investigation) -> Blame:
     """Return a clue for each loss that the violation needs.
 
-    If no rerun decides, as for a program, suspect the last loss that no other copy makes good.
+    If no rerun decides, as for a program, suspect the last loss that no later copy makes good.
     """
     steps = [*filter(is_loss, case.trace.steps)]
     verdicts: dict[int, bool | None] = {}  # by step number, whether the loss is needed

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
+from typing import Any
 
 from roamcheck.checker.counterexamples.traces.elapsed import Microseconds, format_seconds, is_tick
 from roamcheck.checker.counterexamples.traces.fates import CUT_OFF, FATE_TEXTS, HELD
@@ -11,10 +13,12 @@ from roamcheck.checker.counterexamples.traces.links import LinkSlots
 from roamcheck.checker.counterexamples.traces.trace import TraceStep
 from roamcheck.checker.counterexamples.wording.changes import SlotChange, sending, wording_of
 from roamcheck.model.compiler.budget import RENEW
+from roamcheck.model.compiler.channels import payload
 from roamcheck.model.compiler.durations import format_microseconds, model_tick
 from roamcheck.model.compiler.execution import CUT, CUT_AT
 from roamcheck.model.compiler.layout import slot_runtime
-from roamcheck.model.interface import Model
+from roamcheck.model.compiler.steps import deferral
+from roamcheck.model.interface import Model, State, fire, footprint_in_state
 from roamcheck.nodes.interface import NodeState
 lazy from roamcheck.checker.counterexamples.traces.queue_changes import queue_changes
 
@@ -31,11 +35,9 @@ def fault_headline(step: TraceStep) -> str | None:
         case _ if is_tick(step.step):
             clock = "" if step.time is None else f" to t = {format_seconds(step.time)}"
             seconds = step.seconds if step.elapsed is None else step.elapsed
-            return (
-                f"time advances by {format_seconds(seconds)}{clock}"
-                if seconds
-                else "no time passes"
-            )
+            if not seconds:  # only where steps are listed one by one; see `Trace.merged_steps`
+                return f"the time is still {format_seconds(step.time or 0)}"
+            return f"time advances by {format_seconds(seconds)}{clock}"
         case action, _ if action == RENEW:
             return "nothing is pending, so concurrent_moves is renewed"
         case "partition", {"a": a, "b": b}:
@@ -112,6 +114,31 @@ def timer_deadlines(model: Model, node: NodeState) -> dict[str, str]:
 
 def format_due(earliest: int, latest: int) -> str:
     return f"due in {format_microseconds(earliest, latest)}" if latest else "due now"
+
+
+def deferred_messages(step: TraceStep, state: State) -> list[tuple[str, str, Any]]:
+    """Return (sender, receiver, message) for each delivery in `state` that returns LATER."""
+    found = []
+    for each in step.model.steps:
+        if each.action == "deliver" and each.serves is not None and state[each.serves]:
+            u, v = (dict(each.arguments)[end] for end in ("from", "to"))
+            with suppress(Exception):  # a step outside the trace may raise, or need another build
+                if fire(step.model, each, state) == deferral(v, "receive", frozenset()):
+                    # An unordered channel has a step for each message. Others deliver their head.
+                    picked = getattr(footprint_in_state(step.model, each, state), "message", None)
+                    found.append((u, v, payload(picked or state[each.serves][0])))
+    return found
+
+
+def deferral_changes(step: TraceStep) -> Iterator[SlotChange]:
+    """Yield a line for each message that its receiver begins to defer, in timed mode."""
+    before = step.ticks[0].before if step.ticks and not step.count else step.before
+    is_first_row = step.number == step.count and not (step.events and step.elapsed)
+    known = [] if is_first_row else deferred_messages(step, before)
+    for u, v, message in deferred_messages(step, step.after):
+        if (u, v, message) not in known:
+            text = step.presenter.format_message(message)
+            yield SlotChange(v, f"defers {text} from {u}")
 
 
 def timer_changes(step: TraceStep) -> Iterator[SlotChange]:

@@ -85,7 +85,13 @@ lazy from ..traces.traps import luck_note
 lazy from . import slot_text
 lazy from .choices import step_choices
 lazy from .dial_text import request_changes
-lazy from .fault_text import cut_phrases, fault_headline, message_changes, timer_changes
+lazy from .fault_text import (
+    cut_phrases,
+    deferral_changes,
+    fault_headline,
+    message_changes,
+    timer_changes,
+)
 lazy from .folding import Folding, clipped_line
 lazy from .lines import changing_lines, ignoring_line
 lazy from .losses import dropped_lines, unsent_lines, without_removed
@@ -301,7 +307,11 @@ class NodePresenter(Presenter):
     def displayed_changes(self, step: TraceStep) -> list[SlotChange]:
         with self.imports():
             changes = self.differences(step) if step.error is None else ()
-            return [*self.choices(step), *self.ignored(step), *self.with_lines(step, changes)]
+            lines = [*self.choices(step), *self.ignored(step), *self.with_lines(step, changes)]
+        if self.network is None or step.time is None or step.error is not None:
+            return lines
+        with self.rerunning():
+            return [*lines, *deferral_changes(step)]
 
     def ignored(self, step: TraceStep) -> Iterator[SlotChange]:
         """Yield "does nothing", with its last source line, for a handler that had no effect."""

@@ -184,6 +184,8 @@ def folded_lines(trace: Trace, folds: Sequence[Fold]) -> Iterator[list[str]]:
         fold = by_step.get(step.number)
         if fold is not None:
             yield fold.lines() if step.count and step.number == fold.steps[-1] else []
+        elif is_tick(step.step) and step.displayed_changes:  # a message is due, and is deferred
+            yield [*step.presenter.step_lines(step)]
         elif not is_tick(step.step):
             changes = (INDENT + line for line in change_lines(step))
             yield [f"{step.label:>4}  {step} ({time_after(step)})", *changes]

@@ -46,23 +46,19 @@ def is_up(gateway):
 )
 def test_a_clue_cites_the_line_that_let_the_timer_fire(bug, step, text, source):
     nodes = {"sensor": Sensor(), "gateway": Gateway(bug)}
-    result = check(Network(nodes, latency=1, always=[is_up]))
+    result = check(Network(nodes, latency=1, capacity=2, always=[is_up]))
     [clue] = (each for each in result.ending().clues if text in each.text)
     assert clue.step == step
     assert any(source in line.source for line in clue.lines)
 
 
 def test_only_a_later_copy_makes_up_for_a_loss():
-    def stays_up_once_heard(gateway):
-        return gateway.is_up or gateway.bug != "heard"
+    class Waiting(Gateway):
+        def start(self):
+            pass
 
-    class Marking(Gateway):
-        def receive(self, sender, message):
-            self.bug = "heard"
-            super().receive(sender, message)
-
-    nodes = {"sensor": Sensor(), "gateway": Marking(None)}
-    result = check(Network(nodes, latency=1, losses=1, always=[stays_up_once_heard]))
+    nodes = {"sensor": Sensor(), "gateway": Waiting(None)}
+    result = check(Network(nodes, latency=1, losses=1, always=[is_up]))
     assert result.ending().clues[0].text.endswith("is lost")
 
 
@@ -80,7 +76,8 @@ def test_a_trace_states_a_deferral_once_and_omits_a_tick_that_takes_no_time():
             self.set_timer("stale", 3600.013)
 
     nodes = {"sensor": Once(), "gateway": Slow("busy")}
-    trace = check(Network(nodes, latency=(0.001, 0.007), eventually_always=[is_up])).trace
+    result = check(Network(nodes, latency=(0.001, 0.007), eventually_always=[is_up]))
+    trace = result.traces["is_up"]
     assert trace.steps[-1].elapsed == 0
     assert str(trace.steps[-1]) not in str(trace)
     assert str(trace).count("gateway: defers ping from sensor") == 1

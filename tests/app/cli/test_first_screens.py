@@ -8,8 +8,8 @@ import pytest
 from roamcheck.app.cli.group import COMMANDS
 from support.commands import roamcheck
 
-SCREENS = ["", *sorted(COMMANDS.keys() - {"sweep", "report"}), "scenarios show"]
-ROWS = {"": 35, "check": 40, "hunt": 40, "sweep": 40, "replay": 35}
+SCREENS = ["", *COMMANDS, "scenarios show", "scenarios validate"]
+ROWS = {"": 35, "check": 40, "hunt": 40, "sweep": 45, "replay": 35}
 README = (Path(__file__).parents[3] / "README.md").read_text("utf-8")
 FLAG = r"--[a-z-]*[a-z](?![a-z-])"  # not the start of a flag that is split over two lines
 # Replacements that make an example small. Every option of the example stays.

@@ -143,6 +143,11 @@ def test_the_sentences_about_a_detected_loss_are_true(bounce):
     assert {"lost_and_returned", "radio_assumption", "needs_loss"} <= {*audit.claims}
 
 
+def test_an_event_that_an_acknowledged_link_hands_back_is_not_called_dropped():
+    result = roamcheck.check("broker-migration-publish", reading={"acknowledged-links": "on"})
+    assert "b1 puts the event in `queues`" in " ".join(str(result.traces["delivered"]).split())
+
+
 def test_the_oracle_notices_that_a_sent_event_is_called_unsent(monkeypatch):
     text = "b2 drops the event from `lines`, without sending it"
     monkeypatch.setattr(fates, "eviction_text", lambda *_: text)

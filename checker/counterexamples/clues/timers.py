@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from roamcheck.checker.counterexamples.presenter.fault_text import deferred_messages
 from roamcheck.checker.counterexamples.traces.countdowns import layout_of
+from roamcheck.checker.counterexamples.traces.deferrals import deferred_messages
 from roamcheck.checker.verdicts.ending import Clue
 from roamcheck.model.compiler.durations import format_microseconds, timer_duration
 from roamcheck.nodes.outcomes import HandlerCall

@@ -3,22 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import replace
-from typing import Any
 
+from roamcheck.checker.counterexamples.traces.deferrals import deferred_messages
 from roamcheck.checker.counterexamples.traces.elapsed import Microseconds, format_seconds, is_tick
 from roamcheck.checker.counterexamples.traces.fates import CUT_OFF, FATE_TEXTS, HELD
 from roamcheck.checker.counterexamples.traces.links import LinkSlots
 from roamcheck.checker.counterexamples.traces.trace import TraceStep
 from roamcheck.checker.counterexamples.wording.changes import SlotChange, sending, wording_of
 from roamcheck.model.compiler.budget import RENEW
-from roamcheck.model.compiler.channels import payload
 from roamcheck.model.compiler.durations import format_microseconds, model_tick
 from roamcheck.model.compiler.execution import CUT, CUT_AT
 from roamcheck.model.compiler.layout import slot_runtime
-from roamcheck.model.compiler.steps import deferral
-from roamcheck.model.interface import Model, State, fire, footprint_in_state
+from roamcheck.model.interface import Model
 from roamcheck.nodes.interface import NodeState
 lazy from roamcheck.checker.counterexamples.traces.queue_changes import queue_changes
 
@@ -114,20 +111,6 @@ def timer_deadlines(model: Model, node: NodeState) -> dict[str, str]:
 
 def format_due(earliest: int, latest: int) -> str:
     return f"due in {format_microseconds(earliest, latest)}" if latest else "due now"
-
-
-def deferred_messages(step: TraceStep, state: State) -> list[tuple[str, str, Any]]:
-    """Return (sender, receiver, message) for each delivery in `state` that returns LATER."""
-    found = []
-    for each in step.model.steps:
-        if each.action == "deliver" and each.serves is not None and state[each.serves]:
-            u, v = (dict(each.arguments)[end] for end in ("from", "to"))
-            with suppress(Exception):  # a step outside the trace may raise, or need another build
-                if fire(step.model, each, state) == deferral(v, "receive", frozenset()):
-                    # An unordered channel has a step for each message. Others deliver their head.
-                    picked = getattr(footprint_in_state(step.model, each, state), "message", None)
-                    found.append((u, v, payload(picked or state[each.serves][0])))
-    return found
 
 
 def deferral_changes(step: TraceStep) -> Iterator[SlotChange]:

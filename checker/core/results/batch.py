@@ -148,12 +148,12 @@ class Batch:
         ]
         facts += self.gate.facts([*doubts, *notes], has_passed)
         ending = example or Ending(word, "", objections[0].partition("\n")[0] if objections else "")
+        # An undecided scenario's headline ends with what has stopped its search.
+        title = ending.headline.split(";")[0] if ending.word is Word.FAILED else ending.headline
         return ending._replace(
             word=word,
             headline=f"{headline}; {plural(self.states, 'state')}",
-            cause=". ".join(
-                filter(None, [example and example.headline.split(";")[0], ending.cause])
-            ),
+            cause=". ".join(filter(None, [title, ending.cause])),
             facts=facts,
             refused=self.gate.refused(objections),
             violated=(),

@@ -56,7 +56,7 @@ STARTING_MODULES = (
 # These call only the model's code, so whatever they call is under test.
 MODEL_PACKAGES = (
     *(NATIVE, NODES, SPEC, MODEL),
-    *below(f"{CHECKER}core.", "live.", "networks.idle_properties"),
+    *below(CHECKER, "core.live.", "core.networks.idle_properties", "hunts.networks.sparse."),
     *below(f"{CHECKER}papers.variants.", "linking", "set_orders", "supervision"),
 )
 INTERCEPTOR = f"{NODES}guards.interception"  # on the stack only if the C extension is not in use

@@ -12,9 +12,9 @@ from collections.abc import Iterable
 from functools import partial
 from typing import Any
 
-from roamcheck.checker.core.live.sparse import SparseAction, SparseLayout
-from roamcheck.checker.core.live.sparse_slots import SparseCuts, SparsePartitions, SparseState
 from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER, ON_REST, ONE_WAY
+from roamcheck.checker.hunts.networks.sparse.layout import SparseAction, SparseLayout
+from roamcheck.checker.hunts.networks.sparse.slots import SparseCuts, SparsePartitions, SparseState
 from roamcheck.model.compiler.budget import RENEW, BudgetCost
 from roamcheck.model.compiler.execution import Outcome
 from roamcheck.model.compiler.faults.changes import change_steps, move_input_slot

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from roamcheck.checker.core.live.sparse_slots import SparseState
+from roamcheck.checker.hunts.networks.sparse.slots import SparseState
 
 from .judgement import Judgement
 from .loops import loop_watches

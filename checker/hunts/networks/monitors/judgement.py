@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from roamcheck.checker.core.live.sparse_slots import SparseState
 from roamcheck.checker.families.findings import Failure
 from roamcheck.checker.hunts.networks.runs import Ending, Unproved
+from roamcheck.checker.hunts.networks.sparse.slots import SparseState
 from roamcheck.checker.verdicts.failures import NO_EXCEPTION, summarize
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import HandlerError

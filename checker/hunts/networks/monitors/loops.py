@@ -15,7 +15,7 @@ from itertools import compress, count
 from operator import ne
 from typing import Any
 
-from roamcheck.checker.core.live.sparse_slots import SparseState
+from roamcheck.checker.hunts.networks.sparse.slots import SparseState
 from roamcheck.model.acyclic import NextHop, acyclic_parts, find_cycle, hops_of, takes_destination
 from roamcheck.model.compiler.predicates.properties import PropertyCaller, hop_listener
 from roamcheck.model.interface import PropertyKind

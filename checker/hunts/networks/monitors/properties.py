@@ -11,9 +11,9 @@ from functools import partial
 from itertools import product
 from typing import Any
 
-from roamcheck.checker.core.live.sparse import GuardedLayout, SparseLayout
-from roamcheck.checker.core.live.sparse_slots import SparseState
 from roamcheck.checker.families.findings import Failure
+from roamcheck.checker.hunts.networks.sparse.layout import GuardedLayout, SparseLayout
+from roamcheck.checker.hunts.networks.sparse.slots import SparseState
 from roamcheck.model.compiler.predicates.lazy_net import LazyNet
 from roamcheck.model.compiler.predicates.projections import PropertyReads
 from roamcheck.model.compiler.predicates.properties import (

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from roamcheck.checker.core.live.sparse_slots import SparseState
 from roamcheck.checker.families.findings import Failure
+from roamcheck.checker.hunts.networks.sparse.slots import SparseState
 
 from .properties import Part
 from .temporal import Obligations

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from roamcheck.checker.core.live.sparse import SparseLayout
-from roamcheck.checker.core.live.sparse_slots import SparseState
 from roamcheck.checker.families.findings import Failure
 from roamcheck.checker.hunts.networks.runs import INCOMPLETE
+from roamcheck.checker.hunts.networks.sparse.layout import SparseLayout
+from roamcheck.checker.hunts.networks.sparse.slots import SparseState
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import RebuildModel
 

@@ -13,8 +13,8 @@ from itertools import product
 from typing import Any
 
 from roamcheck.checker.core.live.live_nodes import LiveState
-from roamcheck.checker.core.live.sparse import SparseLayout
-from roamcheck.checker.core.live.sparse_slots import SparseState
+from roamcheck.checker.hunts.networks.sparse.layout import SparseLayout
+from roamcheck.checker.hunts.networks.sparse.slots import SparseState
 from roamcheck.model.compiler.predicates.properties import PropertyCaller, guarded_call, has_repeats
 from roamcheck.model.compiler.predicates.step_properties import StepFunction
 from roamcheck.model.interface import PropertyKind

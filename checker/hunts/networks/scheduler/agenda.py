@@ -16,10 +16,10 @@ from heapq import heappop, heappush
 from itertools import count
 from typing import Any
 
-from roamcheck.checker.core.live.sparse import SparseLayout
-from roamcheck.checker.core.live.sparse_slots import SparseState
-from roamcheck.checker.core.live.tagged_clock import TaggedClock, TimeWindow
 from roamcheck.checker.hunts.networks.execution.actions import Key, key_serving
+from roamcheck.checker.hunts.networks.sparse.layout import SparseLayout
+from roamcheck.checker.hunts.networks.sparse.slots import SparseState
+from roamcheck.checker.hunts.networks.sparse.tagged_clock import TaggedClock, TimeWindow
 from roamcheck.model.compiler.faults.time import is_timed_queue
 
 from .schedules import Punctual

@@ -10,7 +10,7 @@ import dis
 from functools import lru_cache
 from types import CodeType
 
-from roamcheck.checker.core.live.sparse import SparseLayout
+from roamcheck.checker.hunts.networks.sparse.layout import SparseLayout
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.nodes.analysis.origins import Origin, origin_of
 

@@ -10,9 +10,9 @@ from collections.abc import Iterable, Iterator
 from math import inf
 from typing import Any
 
-from roamcheck.checker.core.live.sparse_slots import is_channel
 from roamcheck.checker.hunts.networks.execution.actions import Key, key_serving
 from roamcheck.checker.hunts.networks.runs import Recipe
+from roamcheck.checker.hunts.networks.sparse.slots import is_channel
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.model.compiler.layout import BUDGET, ENVIRONMENT_SLOT
 from roamcheck.model.support.text import stable_str

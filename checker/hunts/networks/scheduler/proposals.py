@@ -10,10 +10,10 @@ from __future__ import annotations
 from functools import cached_property
 from random import Random
 
-from roamcheck.checker.core.live.sparse_slots import is_channel
 from roamcheck.checker.hunts.networks.execution.actions import Key
 from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
 from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER, MESSAGE_FAULTS, ONE_WAY
+from roamcheck.checker.hunts.networks.sparse.slots import is_channel
 from roamcheck.model.network import ALL
 from roamcheck.model.support.text import stable_str
 

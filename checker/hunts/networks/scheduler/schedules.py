@@ -14,9 +14,9 @@ from math import inf
 from random import Random
 from typing import Any
 
-from roamcheck.checker.core.live.tagged_clock import TaggedClock, TimeWindow
 from roamcheck.checker.hunts.networks.execution.actions import Key
 from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER, MESSAGE_FAULTS, GraphStep
+from roamcheck.checker.hunts.networks.sparse.tagged_clock import TaggedClock, TimeWindow
 from roamcheck.model.compiler.faults.common_clock import MARGIN
 
 # A time, the rank among the events of that time, and the choices of the step.

@@ -11,12 +11,12 @@ from dataclasses import replace
 from random import Random
 from typing import Any
 
-from roamcheck.checker.core.live.sparse_slots import is_channel
 from roamcheck.checker.hunts.networks.execution.actions import Key, key_serving
 from roamcheck.checker.hunts.networks.execution.running_network import RunningNetwork
 from roamcheck.checker.hunts.networks.long_runs import USUAL_ROUNDS
 from roamcheck.checker.hunts.networks.pauses import heavy_tailed, most_periods
 from roamcheck.checker.hunts.networks.runs import MESSAGE_FAULTS, ON_REST, REST, FastRun, GraphStep
+from roamcheck.checker.hunts.networks.sparse.slots import is_channel
 from roamcheck.model.compiler.budget import RENEW
 
 from .driver import Driver

@@ -7,9 +7,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from roamcheck.checker.core.live.sparse import GuardedLayout, SparseLayout
 from roamcheck.checker.hunts.networks.monitors import properties
 from roamcheck.checker.hunts.networks.monitors.property_orders import PropertyOrders
+from roamcheck.checker.hunts.networks.sparse.layout import GuardedLayout, SparseLayout
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.learned import NODE_CLOCKS, Learned, RebuildWith
 from roamcheck.nodes.moments import TIMES

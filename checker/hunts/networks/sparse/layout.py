@@ -14,6 +14,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from functools import cache
 from typing import Any, NamedTuple
 
+from roamcheck.checker.core.live.live_nodes import LiveState
+from roamcheck.checker.core.live.networks import LiveCompiler
 from roamcheck.model.compiler.budget import FaultBudget
 from roamcheck.model.compiler.channels import append_unordered
 from roamcheck.model.compiler.faults.changes import packed_change
@@ -54,9 +56,7 @@ from roamcheck.nodes.snapshot import ObjectLayer, is_snapshot
 from roamcheck.nodes.values.identity import SET, identity
 
 from .handler_calls import HandlerCalls
-from .live_nodes import LiveState
-from .networks import LiveCompiler
-from .sparse_slots import (
+from .slots import (
     BusyQueues,
     SlotNames,
     SparseCuts,

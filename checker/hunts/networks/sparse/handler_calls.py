@@ -6,13 +6,12 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any
 
+from roamcheck.checker.core.live.direct import outcomes_of
+from roamcheck.checker.core.live.live_nodes import LiveState
 from roamcheck.model.classes.live import Chooser
 from roamcheck.model.compiler.execution import Event
 from roamcheck.model.compiler.layout import Inputs
 from roamcheck.nodes.outcomes import HandlerCall
-
-from .direct import outcomes_of
-from .live_nodes import LiveState
 
 # Beyond this many inputs, replaying a node's history costs more than saving an undo point.
 LONG_HISTORY = 10

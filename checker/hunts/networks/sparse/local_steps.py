@@ -13,6 +13,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from roamcheck.checker.core.live.direct import CHANNEL_FLAGS, PASSIVE_FAULTS
+from roamcheck.checker.core.live.live_nodes import LiveState
 from roamcheck.model.compiler.channels import payload
 from roamcheck.model.compiler.execution import StepExecution
 from roamcheck.model.compiler.faults.renewal import Renewal
@@ -22,10 +24,8 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.sends import IN_RANGE, ResetTimer
 
-from .direct import CHANNEL_FLAGS, PASSIVE_FAULTS
-from .live_nodes import LiveState
-from .sparse import SparseAction, SparseLayout
-from .sparse_slots import SparseState
+from .layout import SparseAction, SparseLayout
+from .slots import SparseState
 from .tagged_clock import TaggedClock
 from .transitions import Transitions
 

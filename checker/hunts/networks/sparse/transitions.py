@@ -18,8 +18,8 @@ from roamcheck.model.network import ALL
 from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.learned import RebuildWith
 
-from .sparse import SparseAction, SparseLayout
-from .sparse_slots import STANDING, SparseState
+from .layout import SparseAction, SparseLayout
+from .slots import STANDING, SparseState
 
 
 class Transitions:

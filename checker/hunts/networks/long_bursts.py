@@ -31,7 +31,7 @@ from .execution.launcher import Launcher, audit_nodes, why_not_fast
 from .runs import FastRun, LongBurst, Recipe
 from .scheduler.fast_hunter import FastHunter, driver_for
 from .scheduler.long_bursts import LongBurstMaker
-from .scheduler.mixes import UNIFORM
+from .scheduler.swarm import UNIFORM
 
 PROBE_REPEATS = 2  # the repeats before each of a probe's two measurements of the nodes
 MAX_PROBES = 32  # the most recipes probed for each pattern, such as "steady" or "away"

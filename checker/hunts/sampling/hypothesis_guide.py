@@ -1,14 +1,14 @@
 """Let Hypothesis steer the random runs with which a model is tested.
 
-Each Hypothesis example is a mix (`mixes.py`). A mix is used for a batch of runs: unchanged for the
-first, and with random variations for the others. If the model has *measures* (numeric scores of a
-state), Hypothesis seeks mixes that maximize them.
+Each Hypothesis example is a swarm configuration (`swarm.py`). A configuration is used for a batch
+of runs: unchanged for the first, and with random variations for the others. If the model has
+*measures* (numeric scores of a state), Hypothesis seeks configurations that maximize them.
 
 Letting Hypothesis draw each step found far fewer violations than random runs did: one example takes
 as long as one to ten whole runs, and the examples resemble each other.
 
-Hypothesis is never told of a failure, since shrinking a mix would give a different run, not a
-shorter one. `executions/shrinking.py` shortens the run instead.
+Hypothesis is never told of a failure, since shrinking a configuration would give a different run,
+not a shorter one. `executions/shrinking.py` shortens the run instead.
 """
 
 from __future__ import annotations
@@ -22,14 +22,14 @@ from hypothesis import Phase, seed, target
 from hypothesis import strategies as st
 
 from .hypothesis_calls import draw_item, nestable_given, quiet_settings, without_cache_folder
-from .mixes import DIGIT_BITS, MIX_LENGTH, varied
+from .swarm import DIGIT_BITS, DIGIT_COUNT, varied
 lazy from .strategy import Runs
 
 # The number of examples in one Hypothesis test. Hypothesis generates the first half, and then tries
 # to improve the best of them.
 EXAMPLES_PER_TEST = 32
 # Each batch has this many more runs than the last. Starting small lets a short search try several
-# mixes.
+# configurations.
 BATCH_GROWTH = 8
 MAX_BATCH = 256
 MAX_TARGETED_BATCH = 32  # smaller, since Hypothesis gets feedback only once per batch
@@ -41,9 +41,9 @@ def guided(runs: Runs, base_seed: int) -> None:
     batch_sizes = count(BATCH_GROWTH, BATCH_GROWTH)
     limit = MAX_TARGETED_BATCH if runs.has_measures else MAX_BATCH
 
-    def sample_batch(mix: Sequence[int]) -> None:
+    def sample_batch(digits: Sequence[int]) -> None:
         for number in range(min(next(batch_sizes), limit)):
-            weigh = partial(runs.planner.periods, varied(mix, rng) if number else mix)
+            weigh = partial(runs.planner.periods, varied(digits, rng) if number else digits)
             run_seed = rng.getrandbits(64)
             # Score only the first run of a batch, since scoring a run costs more than making it.
             if runs.has_measures and not number:
@@ -53,14 +53,16 @@ def guided(runs: Runs, base_seed: int) -> None:
                 runs.sample(run_seed, weigh)
 
     while True:  # each Hypothesis test starts afresh, so the search can escape a local maximum
-        draw_mixes(sample_batch, rng, MIX_LENGTH, EXAMPLES_PER_TEST)
+        draw_configs(sample_batch, rng, DIGIT_COUNT, EXAMPLES_PER_TEST)
 
 
 @without_cache_folder()
-def draw_mixes(use: Callable[[Sequence[int]], None], rng: Random, length: int, count: int) -> None:
-    """Pass `count` mixes of `length` digits to `use`, as the examples of one Hypothesis test."""
+def draw_configs(
+    use: Callable[[Sequence[int]], None], rng: Random, length: int, count: int
+) -> None:
+    """Pass `count` lists of `length` digits to `use`, as the examples of one Hypothesis test."""
     # Hypothesis's first example is all zeros, whatever the seed. XOR with a random mask gives each
-    # seed its own first mix.
+    # seed its own first configuration.
     mask = [rng.getrandbits(DIGIT_BITS) for _ in range(length)]
 
     # Draw only booleans. Before Hypothesis draws a number or bytes, it parses all local modules to
@@ -69,10 +71,10 @@ def draw_mixes(use: Callable[[Sequence[int]], None], rng: Random, length: int, c
     @seed(rng.getrandbits(64))
     @nestable_given(st.tuples(*[st.booleans()] * (length * DIGIT_BITS)))
     def use_bits(bits: tuple[bool, ...]) -> None:
-        mix = [*mask]
+        digits = [*mask]
         for position, bit in enumerate(bits):
-            mix[position // DIGIT_BITS] ^= bit << position % DIGIT_BITS
-        use(mix)
+            digits[position // DIGIT_BITS] ^= bit << position % DIGIT_BITS
+        use(digits)
 
     use_bits()
 

@@ -42,8 +42,8 @@ lazy from roamcheck.model.classes.lowering import ClassNodes
 
 from .following import follow, make_lockstep
 from .known_steps import Taken, take_known_steps
-from .mixes import Planner
 from .sampler import NeedsGraph, Sampler
+from .swarm import Planner
 from .weights import Periods, Weigh, Weights, draw
 
 SPOT_CHECKS = frozenset(32**n for n in range(5))  # the numbers of the runs that are always followed

@@ -13,8 +13,8 @@ from pathlib import Path
 lazy from roamcheck.checker.stored.old_examples import retry_old_examples
 
 from .live_runs import LiveRuns
-from .mixes import Planner
 from .sampler import Sampler
+from .swarm import Planner
 from .weights import Weigh
 lazy from .hypothesis_calls import without_cache_folder
 lazy from .stored_runs import StoredRuns

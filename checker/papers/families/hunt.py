@@ -35,7 +35,7 @@ MAX_MOVES = 1_000
 DEFAULT_MOVES = range(10, 31)
 LONG_MOVES = 400  # a long run's moves; enough to take a queue or a version number past 256
 # One seed in LONG_PERIOD makes a long run, and one in WIDE_PERIOD a wide run. Both are primes, so
-# that these runs do not always get the same mix; seeds get mixes in rotation.
+# that these runs do not always get the same swarm configuration; seeds take those in turn.
 LONG_PERIOD = 83
 WIDE_PERIOD = 17
 SPLIT_PERIOD = 7  # likewise for split runs, if `--kinds` allows their moves

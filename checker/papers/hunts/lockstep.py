@@ -22,7 +22,7 @@ from roamcheck.model.papers.scenario.data import Free
 
 from .drawing import ScenarioDriver, draw_setup
 from .hunter import Hunter
-from .mixes import RunMix, mix_of
+from .swarm import SwarmConfig, swarm_config
 
 RACE_PULSES = (0, 0, 1, 1, 2, 4)  # the choices for the number of pulses between two racing moves
 REST_CHANCES = (0.15, 0.4, 0.4, 1)  # each run draws its probability of a rest after a move
@@ -31,9 +31,9 @@ SLOW_CHANCE = 0.3  # the probability that a link delivers nothing in a pulse
 
 class LockstepDriver(ScenarioDriver):
     def __init__(
-        self, hunt: Hunt, mix: RunMix, rng: Random, network: RunningBrokers, seed: int
+        self, hunt: Hunt, swarm: SwarmConfig, rng: Random, network: RunningBrokers, seed: int
     ) -> None:
-        super().__init__(hunt, mix, rng, network)
+        super().__init__(hunt, swarm, rng, network)
         network.judges_every_rest = False
         self.seed = seed
         self.rest_chance = self.pick(REST_CHANCES)
@@ -90,8 +90,8 @@ class LockstepHunter(Hunter):
         rng = Random(seed)
         # Draw each run's probabilities with the "swarm" strategy. Hypothesis would repeat its
         # choices, so the seeds would not be independent samples.
-        mix = mix_of("swarm", seed, rng)
-        network = self.start(draw_setup(self.hunt, mix, rng))
-        self.latest = LockstepDriver(self.hunt, mix, rng, network, seed)
+        swarm = swarm_config("swarm", seed, rng)
+        network = self.start(draw_setup(self.hunt, swarm, rng))
+        self.latest = LockstepDriver(self.hunt, swarm, rng, network, seed)
         self.latest.run()
         return network.run()

@@ -31,7 +31,7 @@ from roamcheck.spec.own import own_fields
 
 from .bursts import WANTED, BurstDriver, Pattern
 from .drawing import draw_setup
-from .mixes import UNIFORM
+from .swarm import UNIFORM
 
 # These kinds of move alternate with their reverse, as subscribe does with unsubscribe. The user's
 # counter may count only one direction. So a round trip counts as one repeat, as long as the user's

@@ -23,8 +23,8 @@ from roamcheck.spec.messages import Frame, kind
 
 from .drawing import DriverAtRest, draw_setup
 from .hunter import Hunter
-from .mixes import mix_of
 from .payloads import Payloads
+from .swarm import swarm_config
 
 # Maps (message, number of events in it) to a size in bytes. The radio simulator supplies it.
 MessageSize = Callable[[Any, int], int]
@@ -95,10 +95,10 @@ class Pairing:
         """Return a seed's pair. Call it within `variant.guarded()`."""
         hunt = self.base.hunt
         rng = Random(seed)
-        mix = mix_of(hunt.strategy, seed, rng)
-        setup = draw_setup(hunt, mix, rng)
+        swarm = swarm_config(hunt.strategy, seed, rng)
+        setup = draw_setup(hunt, swarm, rng)
         base = metered(self.base, setup)
-        DriverAtRest(hunt, mix, rng, base).run()
+        DriverAtRest(hunt, swarm, rng, base).run()
         variant = metered(self.variant, setup)
         repeat(base.run().moves, variant)
         brokers = len(setup.parents)

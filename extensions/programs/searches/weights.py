@@ -1,7 +1,7 @@
 """Choose how likely each step is in a random run of asyncio programs.
 
 A run picks among the enabled steps in proportion to their weights. The weights stay fixed for a
-*period* of the run. They depend on its *mix*, a list of digits drawn by Hypothesis.
+*period* of the run. They depend on its swarm configuration, a list of digits drawn by Hypothesis.
 
 A fault is possible at nearly every step. With an ordinary weight, all allowed faults would happen
 before a cluster has even formed. So each run draws how often its faults happen.
@@ -22,12 +22,12 @@ from collections.abc import Sequence
 from random import Random
 from typing import override
 
-from roamcheck.checker.hunts.sampling.mixes import Planner
+from roamcheck.checker.hunts.sampling.swarm import Planner
 from roamcheck.checker.hunts.sampling.weights import LazyWeights, Periods, constant
 from roamcheck.model.compiler.durations import WAIT
 from roamcheck.model.interface import Model
 
-# The first digit of a mix is an index into this tuple.
+# The first digit of a swarm configuration is an index into this tuple.
 STRATEGIES = ("uniform", "uniform", "uniform", "stalls", "stalls", "stalls", "swarm", "swarm")
 USUAL_CHOICES = 4  # the typical number of node steps that are enabled at once
 STALLED = 1e-4  # a weight factor that postpones a step until little else is enabled
@@ -35,7 +35,7 @@ LONGEST_STALL = 64  # in steps; also sets how soon a restart or heal typically c
 
 
 class ProgramPlanner(Planner):
-    """Turns mixes into the weights of runs of at most `length` steps."""
+    """Turns swarm configurations into the weights of runs of at most `length` steps."""
 
     def __init__(self, model: Model, length: int) -> None:
         """Count the steps of each kind for `paced`, and find the node of each step for `stalls`."""
@@ -48,13 +48,13 @@ class ProgramPlanner(Planner):
         self.nodes = [each.get("to", each.get("node")) for each in arguments]
 
     @override
-    def periods(self, mix: Sequence[int], rng: Random) -> Periods:
-        """Yield the periods of a run, by the strategy that the first digit of `mix` selects.
+    def periods(self, digits: Sequence[int], rng: Random) -> Periods:
+        """Yield the periods of a run, by the strategy that `digits[0]` selects.
 
         Without stalls there is one period, in which the node steps weigh the same ("uniform") or
         each get a random factor ("swarm").
         """
-        strategy = STRATEGIES[mix[0]]
+        strategy = STRATEGIES[digits[0]]
         if strategy == "stalls":
             return self.stalls(rng)
         factors = [1.0 if strategy == "uniform" else log_uniform(rng, 1 / 8, 8) for _ in self.steps]

@@ -38,8 +38,8 @@ from roamcheck.nodes.warning_codes import CodedWarning
 from .driver import Driver, Turns
 from .event_loop import EventLoop
 from .limits import Limits
-from .mixes import GraphMix
 from .schedules import Drawn, Scripted, is_narrow, rounded
+from .swarm import SwarmConfig
 from .timed_ending import TimedEnding
 
 PAUSE_STEPS = 150  # the most steps per node in an ordinary pause
@@ -58,16 +58,18 @@ BURSTS = (1, 1, 1, 2, 4, 16)  # faults in a row; a route expires only after seve
 
 
 class TimedDriver(Driver):
-    def __init__(self, running: RunningNetwork, mix: GraphMix, rng: Random, limits: Limits) -> None:
-        mix = replace(mix, eagerness=max(mix.eagerness, LEAST_EAGERNESS))
-        super().__init__(running, mix, rng, limits)
+    def __init__(
+        self, running: RunningNetwork, swarm: SwarmConfig, rng: Random, limits: Limits
+    ) -> None:
+        swarm = replace(swarm, eagerness=max(swarm.eagerness, LEAST_EAGERNESS))
+        super().__init__(running, swarm, rng, limits)
         self.steps_per_wait = min(self.steps_per_wait, PAUSE_STEPS * len(self.names))
         self.events = EventLoop(running, self.interference)
         self.timeline = self.events.timeline
         self.rule = TimedEnding(self.events, limits)
         self.schedule = self.events.agenda.schedule = Drawn(self.events.clock, rng)
         self.waits: dict[CodedWarning, bool] = {}  # by warning, whether the wait was completed
-        self.pauses = 0  # the number of pauses so far; counted only with `mix.waits_in_full`
+        self.pauses = 0  # the number of pauses so far; counted only with `swarm.waits_in_full`
         self.spare_steps = limits.steps // 2  # extra steps for floods; the run's end needs the rest
 
     def is_resting(self) -> bool:
@@ -177,13 +179,13 @@ class TimedDriver(Driver):
     def await_time(self, time: int) -> bool:
         """Run until `time`, and return False if the steps run out.
 
-        A large flood can use up the steps. With `mix.waits_in_full`, the run then gets spare steps
-        for up to one round trip across the network, and returns whether those sufficed.
+        A large flood can use up the steps. With `swarm.waits_in_full`, the run then gets spare
+        steps for up to one round trip across the network, and returns whether those sufficed.
         """
         running = self.running
         end = self.position_after(self.steps_per_wait)
         self.events.run_until(time, self.rng.random(), end)
-        if len(running.steps) < end or not self.mix.waits_in_full:
+        if len(running.steps) < end or not self.swarm.waits_in_full:
             return len(running.steps) < end
         flood = min([2 * self.schedule.crossing_time(), *self.events.running_durations()])
         last = self.position_after(self.spare_steps)
@@ -232,10 +234,10 @@ class TimedDriver(Driver):
     def pause(self, moves: int, rest_share: float) -> None:
         """Let the network work until the next move.
 
-        If the mix `waits_in_full`, the first pause lets the tables fill. If nodes read clocks, one
+        If `swarm.waits_in_full`, the first pause lets the tables fill. If nodes read clocks, one
         pause also lasts for `time_limit`.
         """
-        if self.mix.waits_in_full:
+        if self.swarm.waits_in_full:
             self.pauses += 1
             if self.pauses == 1 and not self.has_rest_move:  # `on_rest` has its own warm-up
                 self.waits[Shortfall.FLOOD] = self.await_time(self.start_up_time())

@@ -21,8 +21,8 @@ from roamcheck.model.compiler.budget import RENEW
 
 from .driver import Driver
 from .limits import Limits
-from .mixes import GraphMix
 from .rounds import Rounds
+from .swarm import SwarmConfig
 from .untimed_ending import UntimedEnding
 
 SLOW_SPEED = 0.02  # a slow slot is served this often, relative to a normal slot
@@ -32,8 +32,10 @@ RETRIES = 8  # scales the number of timeouts in a walk; each may start a flood o
 
 
 class UntimedDriver(Driver):
-    def __init__(self, running: RunningNetwork, mix: GraphMix, rng: Random, limits: Limits) -> None:
-        super().__init__(running, mix, rng, limits)
+    def __init__(
+        self, running: RunningNetwork, swarm: SwarmConfig, rng: Random, limits: Limits
+    ) -> None:
+        super().__init__(running, swarm, rng, limits)
         self.work = Rounds(running)
         self.rule = UntimedEnding(self.work, limits.rounds)
         self.speeds: dict[Any, float] = {}  # each slot's speed, drawn on first use
@@ -68,7 +70,7 @@ class UntimedDriver(Driver):
                 self.running.take(step)
 
     def improvise(self, steps: Sequence[GraphStep]) -> None:
-        self.mix = replace(self.mix, slow=self.rng.choice((0, 0.2, 0.4)))
+        self.swarm = replace(self.swarm, slow=self.rng.choice((0, 0.2, 0.4)))
         for step in steps:
             if step.is_move:
                 self.advance(self.rng.choice((0, 0.3, 3, 30)))
@@ -79,12 +81,12 @@ class UntimedDriver(Driver):
     def advance(self, pace: float, held: Collection[Any] = ()) -> None:
         """Take protocol steps until a move is drawn, with weight `pace`, or no work is left."""
         running = self.running
-        timeouts = self.rng.randrange(1 + int(2 * self.mix.timers * len(running.timer_nodes)))
+        timeouts = self.rng.randrange(1 + int(2 * self.swarm.timers * len(running.timer_nodes)))
         end = self.position_after(self.steps_per_wait)
-        self.serve(end, pace, self.mix.timers, timeouts, held)
+        self.serve(end, pace, self.swarm.timers, timeouts, held)
         if len(running.steps) >= end:  # it may never rest, and the moves need steps too
             self.steps_per_wait = 4 * len(self.names)
-            if self.mix.waits_in_full:  # let large tables fill before the next move
+            if self.swarm.waits_in_full:  # let large tables fill before the next move
                 self.work.drain(self.max_steps // 2)
 
     def advance_unsettled(self) -> None:
@@ -186,7 +188,7 @@ class UntimedDriver(Driver):
         while (index := int(random() * (len(pending) + pace))) < len(pending):
             slot = pending[index]
             if (speed := self.speeds.get(slot)) is None:
-                speed = self.speeds[slot] = SLOW_SPEED if random() < self.mix.slow else 1
+                speed = self.speeds[slot] = SLOW_SPEED if random() < self.swarm.slow else 1
             if slot not in stuck and (speed == 1 or random() < speed):
                 return slot
         return None

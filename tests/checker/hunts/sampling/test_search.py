@@ -27,7 +27,7 @@ from roamcheck.checker.engines import reference
 from roamcheck.checker.executions.lazy_graph import LazyGraph
 from roamcheck.checker.executions.paths import SampledRun
 from roamcheck.checker.executions.shrinking import shrink
-from roamcheck.checker.hunts.sampling import hypothesis_guide, mixes, random_walks
+from roamcheck.checker.hunts.sampling import hypothesis_guide, random_walks, swarm
 from roamcheck.checker.hunts.sampling.sampler import Sampler, SamplingProgress, StopSampling
 from roamcheck.checker.hunts.sampling.strategy import Runs
 from roamcheck.checker.hunts.sampling.weights import constant
@@ -105,7 +105,7 @@ def test_a_strategy_chooses_the_same_runs_from_its_seed_without_executing_any(st
                 raise StopSampling
 
         runs = SimpleNamespace(
-            model=model, planner=mixes.Planner(model), has_measures=False, sample=record
+            model=model, planner=swarm.Planner(model), has_measures=False, sample=record
         )
         with pytest.raises(StopSampling):
             STRATEGIES[strategy](runs, seed)
@@ -330,13 +330,13 @@ def test_targeting_raises_the_measure_of_the_runs(monkeypatch: pytest.MonkeyPatc
     assert total_depth("hypothesis") > 1.05 * total_depth("no targets")
 
 
-def test_a_mix_places_its_moves_at_its_positions() -> None:
+def test_a_swarm_configuration_places_its_moves_at_its_positions() -> None:
     model, _ = needle(99)
     stay, move = model.steps
     model = replace(model, steps=(stay, replace(move, kind=StepKind.MAY)))
-    gaps = [mixes.GAPS.index(gap) for gap in (3, 1, 4, 18, 18, 18)]
-    mix = [0, mixes.EVENTS.index("move"), *gaps, *[0] * mixes.PLANNED_WEIGHTS]
-    run = Sampler(model, max_steps=10).walk(0, partial(mixes.Planner(model).periods, mix))
+    gaps = [swarm.GAPS.index(gap) for gap in (3, 1, 4, 18, 18, 18)]
+    digits = [0, swarm.EVENTS.index("move"), *gaps, *[0] * swarm.PLANNED_WEIGHTS]
+    run = Sampler(model, max_steps=10).walk(0, partial(swarm.Planner(model).periods, digits))
     assert run.steps == [0, 0, 1, 1, 0, 0, 0, 1, 0, 0]
 
 

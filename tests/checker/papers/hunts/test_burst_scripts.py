@@ -20,7 +20,7 @@ from roamcheck.checker.papers.hunts.bursts import (
     patterns_of,
 )
 from roamcheck.checker.papers.hunts.hunter import Hunter
-from roamcheck.checker.papers.hunts.mixes import UNIFORM
+from roamcheck.checker.papers.hunts.swarm import UNIFORM
 
 CHAIN = {"b1": None, "b2": "b1", "b3": "b2"}
 ENDING = "detach attach publish"  # of every burst

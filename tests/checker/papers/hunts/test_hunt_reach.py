@@ -17,7 +17,7 @@ from roamcheck.checker.papers.families.system import load_hunt
 from roamcheck.checker.papers.families.universe import FILTER_NAMES, FILTERS
 from roamcheck.checker.papers.hunts.drawing import ScenarioDriver
 from roamcheck.checker.papers.hunts.hunter import Hunter
-from roamcheck.checker.papers.hunts.mixes import ACTIONS, mix_of
+from roamcheck.checker.papers.hunts.swarm import ACTIONS, swarm_config
 from roamcheck.model.interface import Disabled, StepKind, fire
 from roamcheck.spec.readings import REPAIRED
 from support.commands import roamcheck as command
@@ -104,7 +104,7 @@ def assert_every_transition_is_drawn(setup, kinds=(), moves=1, **options):
     for seed in range(MAX_SEEDS):
         rng = Random(seed)
         network = hunter.start(setup)
-        ScenarioDriver(hunt, mix_of(hunt.strategy, seed, rng), rng, network).run()
+        ScenarioDriver(hunt, swarm_config(hunt.strategy, seed, rng), rng, network).run()
         state = 0
         for step in network.steps:
             if step[:2] == ("publish", "s1"):  # in a scenario, each event has one publisher

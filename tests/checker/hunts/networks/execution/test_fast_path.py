@@ -36,7 +36,7 @@ from roamcheck.checker.hunts.networks.runs import REST, GraphStep
 from roamcheck.checker.hunts.networks.scheduler import driver
 from roamcheck.checker.hunts.networks.scheduler.fast_hunter import driven_run
 from roamcheck.checker.hunts.networks.scheduler.limits import Limits
-from roamcheck.checker.hunts.networks.scheduler.mixes import mix_of
+from roamcheck.checker.hunts.networks.scheduler.swarm import swarm_config
 from roamcheck.model.compiler.channels import Ended, Timed
 from roamcheck.model.compiler.network_layout import slot_label
 from roamcheck.model.compiler.validation import combination_errors
@@ -156,7 +156,7 @@ def random_run(starter, seed, max_steps=40):
     rng = Random(seed)
     running = starter.start(starter.system.network, LINE, rng)
     return driven_run(
-        running, driver.Driver.disturb, mix_of("swarm", seed, rng), rng, Limits(max_steps)
+        running, driver.Driver.disturb, swarm_config("swarm", seed, rng), rng, Limits(max_steps)
     )
 
 

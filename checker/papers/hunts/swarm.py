@@ -1,8 +1,8 @@
 """Choose the probabilities for one random test run: its network's shape, its moves and their pace.
 
 Runs that are all drawn alike rarely reach an extreme, such as a long chain of brokers. So each run
-has a *mix*, which leaves out some kinds of move and exaggerates the rest (swarm testing). A mix
-is encoded as digits, each of which picks one setting from a table of choices.
+has a swarm configuration, which leaves out some kinds of move and exaggerates the rest. A
+configuration is encoded as digits, each of which picks one setting from a table of choices.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from random import Random
 
-from roamcheck.checker.hunts.mixes import mix_digits
+from roamcheck.checker.hunts.swarm import swarm_digits
 from roamcheck.checker.papers.enumeration.space import KINDS
 
 ACTIONS = ("publish", "lose", "repeat", *KINDS)
@@ -27,11 +27,11 @@ TABLES = {
     "returning": (0, 0, 0.05, 0.1, 0.2, 0.2, 0.5, 0.8),
     "aim": (0, 0.5, 0.5, 0.8, 0.8, 0.8, 0.95, 0.95),
 }
-MIX_LENGTH = len(TABLES) + len(ACTIONS)
+DIGIT_COUNT = len(TABLES) + len(ACTIONS)
 
 
 @dataclass(frozen=True, slots=True)
-class RunMix:
+class SwarmConfig:
     """The weights and probabilities with which one run is drawn."""
 
     weights: Mapping[str, float]  # the weight of each of ACTIONS
@@ -49,16 +49,16 @@ class RunMix:
     habit: tuple[str, ...] = ()  # the kinds of move that a long run repeats
 
 
-UNIFORM = RunMix(dict.fromkeys(ACTIONS, 1))
+UNIFORM = SwarmConfig(dict.fromkeys(ACTIONS, 1))
 
 
-def mix_of(strategy: str, seed: int, rng: Random) -> RunMix:
-    digits = mix_digits(strategy, seed, MIX_LENGTH, rng)
+def swarm_config(strategy: str, seed: int, rng: Random) -> SwarmConfig:
+    digits = swarm_digits(strategy, seed, DIGIT_COUNT, rng)
     return UNIFORM if digits is None else decode(digits)
 
 
-def decode(digits: Sequence[int]) -> RunMix:
+def decode(digits: Sequence[int]) -> SwarmConfig:
     remaining = iter(digits)
     settings = {name: table[next(remaining)] for name, table in TABLES.items()}
     weights = {action: WEIGHTS[next(remaining)] for action in ACTIONS}
-    return RunMix(weights, overlaps_merges=False, wide_filters=(), habit=(), **settings)
+    return SwarmConfig(weights, overlaps_merges=False, wide_filters=(), habit=(), **settings)

@@ -1,15 +1,16 @@
-"""Turn a mix into the step probabilities of one random run.
+"""Turn a swarm configuration into the step probabilities of one random run.
 
 The weights may change at planned *positions* (step counts), which divide the run into *periods*. A
-mix can also time the faults and the environment's moves. No single choice of weights suits all
-bugs, so the mixes vary:
+configuration can also time the faults and the environment's moves. No single choice of weights
+suits all bugs, so the configurations vary:
 
 * A bug that needs many ordinary steps is found soonest with equal weights.
 * A bug that needs a slow link is found with a weight for each link.
 * A bug that needs a fault in the middle of an exchange is found by holding the fault back.
 
 Each digit selects an entry of one of the tables below. The proportions in those tables were tuned
-on six hunts for known bugs. If a run needs more digits than its mix has, it draws them at random.
+on six hunts for known bugs. If a run needs more digits than its configuration has, it draws them at
+random.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from .weights import NEVER, LazyWeights, Periods, Weights, constant
 DIGIT_BITS = 3
 # The first digit selects which steps share a weight. A step is one action on one link or node.
 GROUPINGS = ("all", "all", "action", "step", "step", "step", "step", "step")
-# The second digit selects what happens at the mix's positions.
+# The second digit selects what happens at the configuration's positions.
 EVENTS = ("nothing", "nothing", "nothing", "new weights", "new weights", "move", "move", "move")
 GAPS = (1, 2, 3, 4, 6, 8, 12, 18)  # the next digits select the steps between two positions
 PLANNED_GAPS = 6
@@ -33,7 +34,7 @@ PLANNED_GAPS = 6
 # weight of 1e-4 delays a step until little else is enabled.
 WEIGHTS = (1e-4, 1e-4, 1 / 10, 1 / 4, 2 / 3, 3 / 2, 4, 10)
 PLANNED_WEIGHTS = 8
-MIX_LENGTH = 2 + PLANNED_GAPS + PLANNED_WEIGHTS
+DIGIT_COUNT = 2 + PLANNED_GAPS + PLANNED_WEIGHTS
 PRIORITY = 1e12  # outweighs any ratio of `WEIGHTS`
 
 
@@ -51,7 +52,7 @@ class ScaledMoves(dict[int, float]):
 
 
 class Planner:
-    """Turns mixes into the weights of a model's runs."""
+    """Turns configurations into the weights of a model's runs."""
 
     def __init__(self, model: Model) -> None:
         self.is_move = [not step.kind.is_node_step for step in model.steps]
@@ -64,12 +65,12 @@ class Planner:
         """Return a single period, in which the given random weights apply for the whole run."""
         return constant(weights)
 
-    def periods(self, mix: Sequence[int], rng: Random) -> Periods:
-        """Yield the periods of a mix's run, as (step count at which the period ends, weights)."""
-        groups = self.groups.get(GROUPINGS[mix[0]])
-        event = EVENTS[mix[1]]
-        gaps = entries(GAPS, mix[2:-PLANNED_WEIGHTS], rng)
-        next_weight = entries(WEIGHTS, mix[-PLANNED_WEIGHTS:], rng).__next__
+    def periods(self, digits: Sequence[int], rng: Random) -> Periods:
+        """Yield the periods of a run, as (step count at which the period ends, weights)."""
+        groups = self.groups.get(GROUPINGS[digits[0]])
+        event = EVENTS[digits[1]]
+        gaps = entries(GAPS, digits[2:-PLANNED_WEIGHTS], rng)
+        next_weight = entries(WEIGHTS, digits[-PLANNED_WEIGHTS:], rng).__next__
 
         def new_weights() -> Weights:
             return None if groups is None else LazyWeights(groups, next_weight)
@@ -101,6 +102,6 @@ def entries[T](table: Sequence[T], digits: Sequence[int], rng: Random) -> Iterat
     return map(table.__getitem__, chain(digits, random_digits))
 
 
-def varied(mix: Sequence[int], rng: Random) -> list[int]:
-    """Return a mix in which about half of the digits are drawn anew."""
-    return [digit if rng.getrandbits(1) else rng.getrandbits(DIGIT_BITS) for digit in mix]
+def varied(digits: Sequence[int], rng: Random) -> list[int]:
+    """Return a configuration in which about half of the digits are drawn anew."""
+    return [digit if rng.getrandbits(1) else rng.getrandbits(DIGIT_BITS) for digit in digits]

@@ -1,8 +1,8 @@
-"""Choose the mix of one random test run: how often it makes each kind of move or fault.
+"""Choose the swarm configuration of one run: how often it makes each kind of move or fault.
 
-Runs that all use the same probabilities rarely reach an extreme. So each mix makes some moves rare
-and others frequent (swarm testing). `hunts/mixes.py` draws a digit from 0 to 7 for each setting,
-which indexes a table here.
+Runs that all use the same probabilities rarely reach an extreme. So each configuration makes some
+moves rare and others frequent (swarm testing). `hunts/swarm.py` draws a digit from 0 to 7 for each
+setting, which indexes a table here.
 """
 
 from __future__ import annotations
@@ -12,11 +12,12 @@ from dataclasses import dataclass, replace
 from random import Random
 from typing import Any
 
-from roamcheck.checker.hunts.mixes import mix_digits
 from roamcheck.checker.hunts.networks.long_runs import waits_in_full
 from roamcheck.checker.hunts.networks.runs import CRASH_IN_HANDLER, MOVES, ON_REST
+from roamcheck.checker.hunts.swarm import swarm_digits
 
-# A mix has too few digits for all actions, so each rare action shares the weight of a similar one.
+# A configuration has too few digits for all actions, so each rare action shares the weight of a
+# similar one.
 WEIGHED_AS = {
     "early": "lose",
     "split": "cut",
@@ -36,7 +37,7 @@ TABLES = {
 
 
 @dataclass(frozen=True, slots=True)
-class GraphMix:
+class SwarmConfig:
     """The settings of one random run. `slow`, `aim`, `timers` and `eagerness` are probabilities."""
 
     weights: Mapping[str, float]  # of each of ACTIONS
@@ -49,14 +50,14 @@ class GraphMix:
     waits_in_full: bool = False  # whether to wait for floods to end and for `time_limit`
 
 
-UNIFORM = GraphMix(dict.fromkeys(ACTIONS, 1))
+UNIFORM = SwarmConfig(dict.fromkeys(ACTIONS, 1))
 
 
-def mix_of(strategy: str, seed: int, rng: Random) -> GraphMix:
-    digits = mix_digits(strategy, seed, len(TABLES) + len(ACTIONS), rng)
+def swarm_config(strategy: str, seed: int, rng: Random) -> SwarmConfig:
+    digits = swarm_digits(strategy, seed, len(TABLES) + len(ACTIONS), rng)
     if digits is None:
         return replace(UNIFORM, waits_in_full=waits_in_full(seed))
     remaining = iter(digits)
     settings: dict[str, Any] = {name: table[next(remaining)] for name, table in TABLES.items()}
     weights = {action: WEIGHTS[next(remaining)] for action in ACTIONS}
-    return GraphMix(weights, waits_in_full=waits_in_full(seed), **settings)
+    return SwarmConfig(weights, waits_in_full=waits_in_full(seed), **settings)

@@ -4,8 +4,8 @@ The plan's moves say what to do at certain numbered points of the run. Everywher
 the natural event, which comes next if nothing goes wrong. After its last move, the run offers the
 search new plans (`branches`), each with one more deviation.
 
-A `Hold` is a delay in progress. An `Appointment` is a later time at which to try deviations, as
-when a slow timer fires.
+A `Hold` is a delay in progress. A scheduled fault point is a later time at which to try deviations,
+as when a slow timer fires.
 
 Programs cannot be copied, so every run starts afresh. All programs must share one clock. Time
 passes in separate steps, and a timer fires only when it is due.
@@ -36,7 +36,6 @@ from roamcheck.programs.live.timers import Timer
 from roamcheck.programs.runtime.time.margins import MARGINS, MarginWatch
 
 from .alternatives import FREE, USUAL, Alternatives
-from .appointments import Agenda, jump_towards, unreached_limits
 from .cycles import Repeats
 from .goals import Goals
 from .holds import Hold
@@ -61,9 +60,10 @@ from .plans import (
     checksum,
 )
 from .routine import Routine
+from .scheduled_points import FaultPointPlanner, jump_towards, unreached_limits
 from .start_up import StartUp
 
-SERIALS_PER_POINT = 1_000_000  # more event serials than a run uses on its way to an appointment
+SERIALS_PER_POINT = 1_000_000  # more event serials than a run uses before a scheduled fault point
 
 
 class Execution:
@@ -73,7 +73,7 @@ class Execution:
     * `liveness` lists the liveness properties to judge. Failures in `ignored` do not end the run.
     * `known` has states explored before. The run ends at one if it has no room for a deviation.
     * `is_thorough` makes it watch for values that near a limit in the user's code.
-    * `may_jump` lets the clock skip rounds on the way to an appointment.
+    * `may_jump` lets the clock skip rounds on the way to a scheduled fault point.
     """
 
     bound = EXECUTION
@@ -93,11 +93,11 @@ class Execution:
     ) -> None:
         self.plan = plan
         self.may_jump = may_jump
-        self.appointment: Appointment | None = None  # the latest appointment reached
+        self.scheduled_point: Appointment | None = None  # the latest scheduled fault point reached
         self.has_jumped = False
-        self.greatest_jump = 0  # on the way to the latest appointment
+        self.greatest_jump = 0  # on the way to the latest scheduled fault point
         self.margins = MarginWatch() if is_thorough else None
-        if is_thorough:  # leave hourly timers to appointments, which reach them much sooner
+        if is_thorough:  # scheduled fault points reach hourly timers much sooner
             self.bound = replace(self.bound, reach=self.bound.reach - 1)
         self.unreached: set[str] = set()  # the places of the limits and timers that are too far
         self.ignored = ignored
@@ -127,7 +127,7 @@ class Execution:
         self.repeats = Repeats(plan, limit, self.schedule, self.start_up)
         self.alternatives = Alternatives(plan, limit, self.schedule, self.start_up, self.idle_state)
         self.reactions = Reactions(self.schedule)
-        self.agenda = Agenda(plan, self.schedule)
+        self.planner = FaultPointPlanner(plan, self.schedule)
         self.holds: list[Hold] = []
         # A peer may learn of a disconnect late. One of these notices may be delayed at no cost.
         self.free_notices: set[EventKey] = set()
@@ -276,7 +276,7 @@ class Execution:
                     return None
             is_idle = self.is_idle(event)
             if is_idle:
-                self.agenda.idle.append((self.schedule.now, self.point))
+                self.planner.idle.append((self.schedule.now, self.point))
             self.repeats.note(self.point, is_idle or event is None, self.routine.is_repeating)
             if event is not None and (end := self.calm_end(event)):
                 self.alternatives.surcharge = 0
@@ -329,7 +329,7 @@ class Execution:
         alternatives.surcharge = int(self.routine.is_repeating)
         offered = len(alternatives.plans)
         if not self.moves and alternatives.room:
-            self.agenda.note_point(event, has_offered=alternatives.has_room)
+            self.planner.note_point(event, has_offered=alternatives.has_room)
         possible = []
         is_paused = event is not None and event.rank is Rank.RESUME
         is_free = event is not None and event.key in self.free_notices
@@ -406,7 +406,7 @@ class Execution:
         self.routine.note(event)
         self.log.note(event)
         self.reactions.note(event)
-        self.agenda.note_step()
+        self.planner.note_step()
         if self.margins is not None and self.margins.least:
             self.routine.approaches.note(
                 self.margins.least, self.schedule.now, self.reactions.has_just_read
@@ -423,8 +423,8 @@ class Execution:
     def make(self, move: Move, natural: Event | None) -> End | None:
         if move.point.history not in (None, self.point.history):
             return End.LOST
-        if isinstance(move, Prolong) and move.appointment is not None:
-            return self.keep(move.appointment)
+        if isinstance(move, Prolong) and move.scheduled_point is not None:
+            return self.run_until(move.scheduled_point)
         self.repeats.note_deviation()
         self.free_notices.clear()
         if isinstance(move, Delay):
@@ -524,26 +524,26 @@ class Execution:
         self.disturb()
 
     def disturb(self) -> None:
-        """Restart the counts that decide when the run ends, after a deviation or an appointment."""
-        self.routine = Routine(self.schedule, self.plan.habits, self.bound, self.appointment)
+        """Restart the counts that decide when the run ends, after a deviation or a scheduled point."""
+        self.routine = Routine(self.schedule, self.plan.habits, self.bound, self.scheduled_point)
         self.goals.restart()
 
-    # ---- appointments ----------------------------------------------------------------------------
+    # ---- scheduled fault points ------------------------------------------------------------------
 
     def look_ahead(self, end: End) -> None:
-        """Offer appointments, and add the code limits that none can reach to `unreached`."""
+        """Offer scheduled fault points, and add the code limits that none can reach to `unreached`."""
         if end is not End.REST:
             limits = unreached_limits(self.routine, self.plan, self.schedule.now)
             self.unreached.update(limit.place for limit in limits)
         if self.alternatives.room:
-            for move in self.agenda.appointments(self.routine, self.unreached):
+            for move in self.planner.scheduled_points(self.routine, self.unreached):
                 self.alternatives.offer(move, cost=FREE)
 
-    def keep(self, appointment: Appointment) -> End | None:
-        """Run until the time of `appointment`. With `may_jump`, the clock may skip idle rounds of
-        loops.
+    def run_until(self, scheduled_point: Appointment) -> End | None:
+        """Run until the time of `scheduled_point`.
 
-        All steps on the way count as one point, so that skipping does not renumber later moves.
+        With `may_jump`, the clock may skip idle rounds of loops. All steps on the way count as one
+        point, so that skipping does not renumber later moves.
         """
         schedule = self.schedule
         point = self.point
@@ -553,13 +553,13 @@ class Execution:
         while not self.mishap() and (event := self.natural_event()) is not None:
             self.on_step(len(self.run.taken))
             is_idle = self.is_idle(event)
-            if event.rank is Rank.TIME and schedule.now + event.wait >= appointment.first:
+            if event.rank is Rank.TIME and schedule.now + event.wait >= scheduled_point.first:
                 break
             if len(self.run.taken) > most_steps:
                 self.abandon()
                 return End.IMPOSSIBLE
             may_jump = is_idle and self.may_jump
-            length = jump_towards(appointment, schedule, self.plan.habits) if may_jump else 0
+            length = jump_towards(scheduled_point, schedule, self.plan.habits) if may_jump else 0
             if length > event.wait:
                 self.has_jumped = True
                 self.greatest_jump = max(self.greatest_jump, length)
@@ -568,22 +568,22 @@ class Execution:
             elif not self.take(event):
                 self.refused.add(event.key)
             self.renew_moves()
-        self.point = point._replace(history=checksum(point.history, appointment.first))
+        self.point = point._replace(history=checksum(point.history, scheduled_point.first))
         # Events are named by serial numbers. Restart these at a fixed value, so that the names do
         # not depend on skipped rounds either.
         schedule.lister.counter = count(SERIALS_PER_POINT * (point.number + 1))
-        self.appointment = appointment
-        self.agenda.has_come_far = len(self.run.taken) - start > QUIET.steps
+        self.scheduled_point = scheduled_point
+        self.planner.has_come_far = len(self.run.taken) - start > QUIET.steps
         self.disturb()
         return None
 
     def abandon(self) -> None:
-        """Discard this run's results, since it has not reached its appointment without trouble."""
+        """Discard this run's results, which did not reach its scheduled fault point cleanly."""
         self.end = End.IMPOSSIBLE
-        self.unreached = {*self.plan.appointments[-1].places}
+        self.unreached = {*self.plan.scheduled_points[-1].places}
         self.run.failures = []
         self.goals = Goals(self.schedule, self.goals.properties)
         self.failing_when_calm = []
         self.starved = None
         self.alternatives.plans.clear()
-        self.agenda.tried.clear()
+        self.planner.tried.clear()

@@ -70,9 +70,10 @@ class Delay(NamedTuple):
 
 
 class Appointment(NamedTuple):
-    """A later period of a run in which the search injects delays and faults again.
+    """A scheduled fault point: a later period in which a run tries delays and faults again.
 
-    An example is the time when a slow timer fires. See `appointments.py`.
+    An example is the time when a slow timer fires. See `scheduled_points.py`. Sweeps store this
+    class by its name, so the name must stay.
     """
 
     first: int  # the time from which there are deviations again
@@ -89,12 +90,12 @@ class Appointment(NamedTuple):
 class Prolong(NamedTuple):
     """A move that makes a run go on, although the programs only repeat their endless loops.
 
-    The run would otherwise end there. Each such move raises the plan's level, unless it has an
-    `appointment`. By repeating the move, the search can reach any later round.
+    The run would otherwise end there. Each such move raises the plan's level, unless it has a
+    `scheduled_point`. By repeating the move, the search can reach any later round.
     """
 
     point: Point
-    appointment: Appointment | None = None
+    scheduled_point: Appointment | None = None
 
 
 Move = Take | Delay | Prolong
@@ -225,16 +226,20 @@ class Plan(NamedTuple):
         return self._replace(moves=(*moves,), span=span, fork=None if span else self.fork)
 
     @property
-    def appointments(self) -> list[Appointment]:
-        return [m.appointment for m in self.moves if isinstance(m, Prolong) and m.appointment]
+    def scheduled_points(self) -> list[Appointment]:
+        return [
+            m.scheduled_point for m in self.moves if isinstance(m, Prolong) and m.scheduled_point
+        ]
 
     @property
-    def ends_in_appointment(self) -> bool:
-        return any(isinstance(move, Prolong) and move.appointment for move in self.moves[-1:])
+    def ends_in_scheduled_point(self) -> bool:
+        return any(isinstance(move, Prolong) and move.scheduled_point for move in self.moves[-1:])
 
     def with_longest_jump(self, length: int) -> Plan:
-        appointment = self.appointments[-1]._replace(longest_jump=length)
-        return self._replace(moves=(*self.moves[:-1], Prolong(self.moves[-1].point, appointment)))
+        scheduled_point = self.scheduled_points[-1]._replace(longest_jump=length)
+        return self._replace(
+            moves=(*self.moves[:-1], Prolong(self.moves[-1].point, scheduled_point))
+        )
 
     @property
     def delays(self) -> list[int]:

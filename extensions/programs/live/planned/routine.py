@@ -39,14 +39,14 @@ class Routine:
         schedule: Schedule,
         habits: Habits,
         bound: Bound,
-        appointment: Appointment | None = None,
+        scheduled_point: Appointment | None = None,
     ) -> None:
         """Begin to watch the run's timers.
 
-        `appointment` is the later period that the run has just reached, if any. The run then does
-        not wait for distant timers, which later jumps of the clock will reach.
+        `scheduled_point` is the later period that the run has just reached, if any. The run then
+        does not wait for distant timers, which later jumps of the clock will reach.
         """
-        self.appointment = appointment
+        self.scheduled_point = scheduled_point
         self.bound = bound
         self.schedule = schedule
         self.habits = habits
@@ -54,7 +54,7 @@ class Routine:
         self.quiet = Stretch(schedule.now)  # since a timer that is not endless last fired
         self.last_round: dict[tuple[str, Site], int] = {}
         self.fired: Counter[Site] = Counter()
-        self.traffic = Traffic(schedule, heeds_numbers=appointment is None)
+        self.traffic = Traffic(schedule, heeds_numbers=scheduled_point is None)
         self.longest_round: Counter[Site] = Counter()  # the longest ended timer of each site
         self.leftovers: set[str] = set()
         self.sending: set[tuple[str, Site]] = set()  # libraries' periodic timers that have sent
@@ -64,7 +64,7 @@ class Routine:
         # When the run would have ended, had it not waited for a program's counter to reach a limit.
         self.calm_time: int | None = None
         # The run goes on until this time, even if it is long enough by then.
-        self.awaited_until = appointment.last if appointment else -1
+        self.awaited_until = scheduled_point.last if scheduled_point else -1
 
     @property
     def longest_beat(self) -> int:
@@ -148,7 +148,9 @@ class Routine:
         return timer.site in self.habits.endless and self.quiet.has_repeated(timer)
 
     def is_repetition(self, timer: Timer) -> bool:
-        if self.appointment is not None and self.appointment.is_near(timer.due, timer.duration):
+        if self.scheduled_point is not None and self.scheduled_point.is_near(
+            timer.due, timer.duration
+        ):
             return False
         return self.is_routine(timer)
 
@@ -177,10 +179,10 @@ class Routine:
     def only_repeats(self, event: Event) -> bool:
         """Return whether the run may end before `event`, having long done nothing but repeat."""
         schedule = self.schedule
-        if self.appointment is not None and schedule.now < self.appointment.last:
+        if self.scheduled_point is not None and schedule.now < self.scheduled_point.last:
             return False
         may_poll = any(timer.may_poll for timer in schedule.timers)
-        bound = quiet_bound(may_poll and self.appointment is None)
+        bound = quiet_bound(may_poll and self.scheduled_point is None)
         if not bound.is_long(self.quiet.steps, self.quiet.seconds(schedule.now)):
             return False
         if self.habits.is_busy and schedule.is_congested:
@@ -202,7 +204,7 @@ class Routine:
         """Return whether a timer is due too late to wait for, at `pace` steps per microsecond."""
         steps = (timer.due - self.schedule.now - self.schedule.lag) * pace
         is_too_many = self.whole.steps + steps >= self.bound.last_step
-        if self.appointment and timer.duration > DELAY_LIMITS[-1] and steps > QUIET.steps:
+        if self.scheduled_point and timer.duration > DELAY_LIMITS[-1] and steps > QUIET.steps:
             return True
         return is_too_many or timer.due > self.whole.began + self.bound.reach
 

@@ -9,7 +9,7 @@ Most real bugs need only a few deviations, and this search needs no finite state
 * `gate.py` gives the verdicts of `check --deviations`, with the extra checks of `scrutiny.py`.
 * `repetitions.py` skips redundant plans.
 * `epilogue.py` advances the clock to timers and deadlines beyond the end of an execution.
-* `journeys.py` advances the clock so that deviations can be tried near those timers.
+* `fast_forward.py` advances the clock so that deviations can be tried near those timers.
 * `cluster.py` executes plans on Spark, and `stored.py` serializes their outcomes.
 
 A *fact* is something recorded for the verdict, such as a warning. A *jump* moves the clock ahead

@@ -66,8 +66,8 @@ class Epilogue:
         self.began = self.schedule.now
         self.calm_length = len(self.run.taken)
         self.rounds: Counter[tuple[str, Site]] = Counter()  # firings awaited, by node and site
-        if execution.appointment is not None:  # the execution has been to these timers already
-            self.rounds.update({(timer.node, timer.site) for timer in execution.agenda.slow})
+        if execution.scheduled_point is not None:  # the execution has been to these timers already
+            self.rounds.update({(timer.node, timer.site) for timer in execution.planner.slow})
         slow = filter(self.is_slow, self.schedule.timers)
         self.overdue = {t for t in slow if not self.rounds[t.node, t.site]}  # timers that must fire
         self.gentle = self.gentle_jump()

@@ -54,7 +54,7 @@ def outcome_of(execution: Execution, live: LiveModel) -> PlanOutcome:
         doubts=undecided_reasons(execution, [NO_EXCEPTION, *live.properties]),
         bounds=exceeded_bounds(live) if execution.end is End.CUT_OFF else [],
         marks=execution.marks,
-        tried=() if execution.plan.cost else tuple(execution.agenda.tried),
+        tried=() if execution.plan.cost else tuple(execution.planner.tried),
     )
 
 

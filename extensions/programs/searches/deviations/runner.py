@@ -25,7 +25,7 @@ from roamcheck.programs.live.planned.plans import Plan
 from roamcheck.programs.model.nodes import precision_in
 
 from .epilogue import Epilogues
-from .journeys import travel
+from .fast_forward import fast_forward
 from .outcomes import PlanOutcome
 from .scrutiny import Scrutiny, SearchCoverage, scrutinized_model
 
@@ -72,8 +72,8 @@ class PlanRunner:
         """
         run_plan = partial(self.run_plan, level=level, ignored=ignored, on_step=on_step)
         precision = precision_in(self.live.builder)
-        if self.epilogues is not None and plan.appointments:
-            execution = travel(plan, run_plan, precision, self.epilogues.longest_jump)
+        if self.epilogues is not None and plan.scheduled_points:
+            execution = fast_forward(plan, run_plan, precision, self.epilogues.longest_jump)
         else:
             execution = run_plan(plan, may_jump=False)
         assumptions = [UNREACHED.format(place=place) for place in execution.unreached]
@@ -119,7 +119,8 @@ class PlanRunner:
         # epilogue.
         if self.epilogues is None or plan.level < level:
             return attempt(lambda _: None)
-        if plan.ends_in_appointment:  # the plan that proposed this one has had the same epilogue
+        # The plan that proposed this one has had the same epilogue.
+        if plan.ends_in_scheduled_point:
             execution = attempt(lambda _: None)
         else:
             execution = self.epilogues.follow(attempt, precision_in(live.builder))

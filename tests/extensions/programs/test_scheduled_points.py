@@ -148,10 +148,10 @@ def test_a_limit_that_is_too_far_is_an_assumption(limit, rounds):
     result = gate(Poller(limit, rounds))
     assert result.ok
     assert not result.warnings
-    assert "the limit or timer at test_appointments.py:" in " ".join(result.heading())
+    assert "the limit or timer at test_scheduled_points.py:" in " ".join(result.heading())
 
 
-def test_a_value_that_is_only_stored_gets_no_appointment():
+def test_a_value_that_is_only_stored_gets_no_scheduled_fault_point():
     result = gate(Poller(stored, 0))
     assert result.stats.levels.times == ((0, 20),)
     assert "too far" not in str(result)

@@ -4,9 +4,9 @@ The search normally tries no deviations once a loop only repeats itself. But the
 matter if a token expires just after it. Two kinds of moment matter in this way: a slow timer fires,
 or a value comes closest to a limit (as in `if sent >= 100`).
 
-If a run has tried no deviations at such a moment, it makes an *appointment*. That is a further run,
-which goes to that time and tries deviations there. Getting there counts as no deviation. If the way
-is long, the clock jumps over rounds of the loops. The further run makes appointments only for new
+If a run has tried no deviations at such a moment, it schedules a fault point there. A further run
+goes to that time and tries deviations there. Getting there counts as no deviation. If the way is
+long, the clock jumps over rounds of the loops. The further run schedules fault points only for new
 changes, so the chain ends. Times are in microseconds.
 """
 
@@ -27,7 +27,7 @@ from .plans import DELAY_LIMITS, TOLERANCE, Appointment, Habits, Plan, Point, Pr
 from .routine import Routine
 
 TRAFFIC = (Rank.JOB, Rank.MESSAGE)
-REACH = DELAY_LIMITS[0] + TOLERANCE  # the longest ordinary delay; a longer timer is *slow*
+REACH = DELAY_LIMITS[0] + TOLERANCE  # the longest ordinary delay; a longer timer counts as slow
 ALIGNING_ROUNDS = 12  # a jump may fall short by up to this many rounds, to keep all loops in phase
 
 
@@ -41,15 +41,15 @@ class Change(NamedTuple):
     since: int  # when the timer was set, or the value began to move
 
 
-class Agenda:
-    """Records when a run tries deviations, and makes appointments for changes at other times."""
+class FaultPointPlanner:
+    """Records when a run tries deviations, and schedules fault points for changes at other times."""
 
     def __init__(self, plan: Plan, schedule: Schedule) -> None:
         self.plan = plan
         self.schedule = schedule
         self.tried: list[tuple[int, int]] = []  # the intervals of time with deviations
         self.first_skipped: int | None = None  # the first time after `tried` without deviations
-        self.has_come_far = False  # whether this run took many steps to its own appointment
+        self.has_come_far = False  # whether this run took many steps to its scheduled point
         self.skipped: list[tuple[int, Rank]] = []  # time and rank of steps without deviations
         self.idle: list[tuple[int, Point]] = []
         # The slow timers that have fired, with their round's number.
@@ -73,12 +73,12 @@ class Agenda:
                 self.slow[timer] = self.rounds[loop_of(timer)]
                 self.rounds[loop_of(timer)] += 1
 
-    def appointments(self, routine: Routine, unreached: set[str]) -> list[Prolong]:
-        """Return an appointment for each group of nearby `Change` intervals, after the run.
+    def scheduled_points(self, routine: Routine, unreached: set[str]) -> list[Prolong]:
+        """Schedule a fault point for each group of nearby `Change` intervals, after the run.
 
         The source lines of timers and limits that cannot be reached are added to `unreached`.
         """
-        known = {subject for each in self.plan.appointments for subject in each.known}
+        known = {subject for each in self.plan.scheduled_points for subject in each.known}
         changes = sorted([*self.timer_changes(routine), *self.limit_changes(routine)])
         groups: list[list[Change]] = []
         for change in changes:
@@ -140,11 +140,11 @@ class Agenda:
         first = min(group[0].first, group[0].last - routine.longest_beat) - TOLERANCE
         steps = routine.whole.steps_until(first, now)
         is_far = steps > QUIET.steps
-        # Every later run repeats the steps to the appointment. So start jumping early, without
-        # waiting for counters to reach their limits.
+        # Every later run repeats the steps to the scheduled fault point. So start jumping early,
+        # without waiting for counters to reach their limits.
         start = max(routine.calm_time or now, *(each.since for each in group)) if is_far else first
         earlier = [point for time, point in self.idle if time < start + is_far]
-        appointment = Appointment(
+        scheduled_point = Appointment(
             first=first,
             last=max(each.last for each in group) + routine.longest_beat,
             moments=tuple(time for each in group for time in (each.first, each.last)),
@@ -152,7 +152,7 @@ class Agenda:
             known=known,
             longest_jump=None if is_far else 0,
         )
-        return Prolong(earlier[-1] if earlier else self.idle[0][1], appointment)
+        return Prolong(earlier[-1] if earlier else self.idle[0][1], scheduled_point)
 
 
 def is_slow(timer: Timer) -> bool:
@@ -172,33 +172,35 @@ def unreached_limits(routine: Routine, plan: Plan, now: int) -> Iterator[Limit]:
 
     Leave out those that a jump of the clock can reach.
     """
-    visited = {place for each in plan.appointments for place in each.places}
+    visited = {place for each in plan.scheduled_points for place in each.places}
     for limit, each in routine.approaches.by_limit.items():
         if each.lows >= TREND and each.goes_on(now) and each.rounds_left > 1:
             # A counter of seconds looks like a clock reading, but clock jumps do not advance it.
-            # Assume such a counter if an appointment has already missed this limit.
+            # Assume such a counter if a scheduled fault point has already missed this limit.
             is_left_behind = limit.place in visited and not plan.cost
-            has_no_jump = plan.cost and not plan.appointments and each.may_be_count
+            has_no_jump = plan.cost and not plan.scheduled_points and each.may_be_count
             if not each.may_be_time or is_left_behind or has_no_jump:
                 yield limit
 
 
-def jump_towards(appointment: Appointment, schedule: Schedule, habits: Habits) -> int:
-    """Return how far the clock may jump towards an appointment, or 0 if it may not.
+def jump_towards(scheduled_point: Appointment, schedule: Schedule, habits: Habits) -> int:
+    """Return how far the clock may jump towards a scheduled fault point, or 0.
 
     The jump should look as if every round had run. So it lands where the fast loops are due anyway,
-    and passes no other timer. It leaves one whole round before the appointment, for the programs to
-    recover.
+    and passes no other timer. It leaves one whole round before the scheduled fault point, for the
+    programs to recover.
     """
     now = schedule.now
     beats = (timer for timer in schedule.timers if timer.site in habits.beats)
-    fast = [timer for timer in beats if 0 < 4 * timer.duration < appointment.first - now]
+    fast = [timer for timer in beats if 0 < 4 * timer.duration < scheduled_point.first - now]
     if not fast or any(event.rank in TRAFFIC for event in schedule.events):
         return 0
     slowest = max(fast, key=lambda timer: timer.duration)
     period = slowest.duration
     others = [timer.due - 1 for timer in schedule.timers if timer not in fast]
-    limit = min(appointment.first - period - 1, now + (appointment.longest_jump or 0), *others)
+    limit = min(
+        scheduled_point.first - period - 1, now + (scheduled_point.longest_jump or 0), *others
+    )
     latest = limit - (limit - slowest.due) % period
     times = range(latest, slowest.due - 1, -period)[:ALIGNING_ROUNDS]
     aligned = (time for time in times if all((time - t.due) % t.duration == 0 for t in fast))

@@ -32,7 +32,7 @@ These terms are used throughout:
 * In the *natural* run, nothing is late or broken. A *deviation* is one departure from it, such as a
   late message or a crash. A *plan* lists the deviations of one run. Its *level* is their number,
   where an unlikely deviation counts as several.
-* A *calm phase* ends a run without faults or delays, so that liveness can be judged.
+* A run ends with a phase without faults or delays, so that liveness can be judged.
 """
 
 from roamcheck.nodes.runtime import RUNTIME_PACKAGES, STEP_MODULES

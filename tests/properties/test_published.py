@@ -13,7 +13,7 @@ from roamcheck.spec.messages import Bmig
 from . import oracle
 from .networks import PUBLISHED, examples, first_state, layouts, steps
 
-CALM, HASTY = True, False  # whether the network comes to rest after each move
+AT_REST, HASTY = True, False  # whether the network comes to rest after each move
 
 
 def scripts(kinds):
@@ -22,11 +22,11 @@ def scripts(kinds):
     return st.lists(move, min_size=8, max_size=8)
 
 
-def play(protocol, kinds, is_calm, layout, script, readings=()):
+def play(protocol, kinds, is_at_rest, layout, script, readings=()):
     """Return the run of the script, and the steps that it chose."""
     allowed = (*kinds, "merge") if "partition" in kinds else tuple(kinds)  # the oracle merges
     # A hasty client's MIG could be dropped with a queued link. That loss would hide the race.
-    links = "queued" if is_calm else "instant"
+    links = "queued" if is_at_rest else "instant"
     first = first_state(layout, allowed, readings=readings, links=links, protocol=protocol)
     run, story = oracle.Run(first), []
     for kind, choice in script:
@@ -35,7 +35,7 @@ def play(protocol, kinds, is_calm, layout, script, readings=()):
         if offered:
             story.append(offered[choice % len(offered)])
             run = run.step(story[-1])
-            run = run.settle() if is_calm else run
+            run = run.settle() if is_at_rest else run
     return run, story
 
 
@@ -62,18 +62,18 @@ def test_a_migration_takes_the_two_messages_of_figure_3():
 @examples(20)
 @given(layout=layouts(), data=st.data())
 def test_one_move_at_a_time_is_safe(protocol, kinds, layout, data):
-    run, story = play(protocol, kinds, CALM, layout, data.draw(scripts(kinds)))
+    run, story = play(protocol, kinds, AT_REST, layout, data.draw(scripts(kinds)))
     assert not oracle.eventual_faults(run), story
 
 
 # Hypothesis is told only the fault to look for, and the kinds of move that it may use.
 FAILURES = {
     "a client moves and returns": ("wrong route", ["move_client", "deliver"], HASTY),
-    "a client moves, then a broker": ("wrong route", ["move_client", "migrate"], CALM),
+    "a client moves, then a broker": ("wrong route", ["move_client", "migrate"], AT_REST),
     "a broker moves under an event": ("stranded event", ["migrate", "publish", "deliver"], HASTY),
     "the radio drops an event": ("lost event", ["publish", "deliver", "lose"], HASTY),
-    "a tree is cut and merged": ("stranded event", ["partition", "publish"], CALM),
-    "two filters match": ("duplicate", ["change_filter", "move_client", "publish"], CALM),
+    "a tree is cut and merged": ("stranded event", ["partition", "publish"], AT_REST),
+    "two filters match": ("duplicate", ["change_filter", "move_client", "publish"], AT_REST),
 }
 # The papers' text also supports these readings. They are not fixes of ours.
 FAIR = (

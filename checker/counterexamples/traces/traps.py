@@ -107,8 +107,10 @@ class TrapSearch:
 def suspicion(model: Model, initial: int, steps: Sequence[int]) -> Suspected:
     """Return the verdict on a run whose failure no search has confirmed or ruled out."""
     moves = (k for k, step in enumerate(steps, 1) if is_disturbance(model.steps[step]))
-    calm_start = max(moves, default=0)
-    return Suspected(UNDECIDED, initial, (*steps,), calm_start, len(steps) - calm_start, 0)
+    fault_free_start = max(moves, default=0)
+    return Suspected(
+        UNDECIDED, initial, (*steps,), fault_free_start, len(steps) - fault_free_start, 0
+    )
 
 
 def may_be_left[S: Hashable](

@@ -37,7 +37,7 @@ PROBE_REPEATS = 2  # the repeats before each of a probe's two measurements of th
 MAX_PROBES = 32  # the most recipes probed for each pattern, such as "steady" or "away"
 MAX_SEQUEL = 12  # the most moves of other kinds after a burst
 MAX_BURSTS = 3 * len(SEEDS)  # the most bursts per block; a seed runs several, until one fails
-CALM = replace(UNIFORM, timers=0)  # in an untimed run, timers fire only at the end
+WITHOUT_TIMEOUTS = replace(UNIFORM, timers=0)  # in an untimed run, timers fire only at the end
 
 
 class Probe(NamedTuple):
@@ -97,7 +97,7 @@ class LongBurstHunter:
             if not limits.is_stated:  # allow enough steps; the burst may take half
                 steps = STEPS_PER_REPEAT * LENGTH * max(2, len(running.layout.nodes))
                 limits = limits._replace(steps=max(limits.steps, steps))
-            yield LongBurstMaker(driver_for(running, CALM, rng, limits))
+            yield LongBurstMaker(driver_for(running, WITHOUT_TIMEOUTS, rng, limits))
 
     # ---- choosing --------------------------------------------------------------------------------
 

@@ -37,12 +37,12 @@ from roamcheck.nodes.errors import RoamcheckError
 
 from .runs import BrokerRun
 from .scenarios import model_steps
-from .shrinking import KEPT_CALM_STEPS, calm_start
+from .shrinking import KEPT_FINAL_STEPS, fault_free_start
 
 PROPERTY = 0  # the index of the only property in a model that `with_property` returns
 MAX_STATES = 5_000  # the limit of each search; most shrunk scenarios have a few hundred states
 CONTINUATIONS = 8  # the number of random schedules to try after a run's last move
-MAX_CALM_STEPS = 500  # the most steps to take or examine after a run's last move
+MAX_FINAL_STEPS = 500  # the most steps to take or examine after a run's last move
 
 # How the base does in a scenario where the user's variant fails. "lacks": only the variant defines
 # the property. "survives": the base passes under the failing schedule, but may fail under others.
@@ -67,18 +67,18 @@ def verdict_of(model: Model, layout: ScenarioLayout, run: BrokerRun, failure: Fa
     paths = continuations(model, run)
     if lassos := [path.counterexample(PROPERTY) for path in paths if PROPERTY in path.violations]:
         return Violated(min(lassos, key=lambda lasso: lasso.length))
-    start = calm_start(run)
+    start = fault_free_start(run)
     for key in cycle_keys(layout):
         if (lasso := lasso_within(model, key, steps, start)) is not None:
             return Violated(lasso)
-    calm_steps = len(steps) - start
+    fault_free_steps = len(steps) - start
     return Suspected(
-        f"still busy {calm_steps:,} steps after the last move, but no fair cycle was found",
+        f"still busy {fault_free_steps:,} steps after the last move, but no fair cycle was found",
         initial=0,
-        steps=steps[: start + KEPT_CALM_STEPS],
-        calm_start=start,
-        calm_steps=calm_steps,
-        calm_seconds=0.0,  # a scenario has no clock
+        steps=steps[: start + KEPT_FINAL_STEPS],
+        fault_free_start=start,
+        fault_free_steps=fault_free_steps,
+        fault_free_seconds=0.0,  # a scenario has no clock
     )
 
 
@@ -93,7 +93,7 @@ def lasso_within(
     first_visits: dict[State, int] = {}
     space = ReferenceSpace(model)
     tried = 0
-    for end in range(start, min(len(steps), start + MAX_CALM_STEPS)):
+    for end in range(start, min(len(steps), start + MAX_FINAL_STEPS)):
         loop = first_visits.setdefault(key(states[end]), end)
         # A longer cycle may be fair where a shorter one is not. But each test builds a model, so
         # test only a cycle that is more than twice as long as the last one tested.
@@ -162,7 +162,7 @@ def continuations(model: Model, run: BrokerRun) -> Iterator[SampledRun]:
     graph = LazyGraph(model)
     random = Random(0)
     steps = [*model_steps(model, run.steps)]
-    for length in (len(steps), *[calm_start(run)] * CONTINUATIONS):
+    for length in (len(steps), *[fault_free_start(run)] * CONTINUATIONS):
         path = SampledRun(graph, (PROPERTY, EXCEPTION))
         for step in steps[:length]:
             if model.steps[step].only_when_quiescent:
@@ -173,12 +173,12 @@ def continuations(model: Model, run: BrokerRun) -> Iterator[SampledRun]:
 
 
 def settle(path: SampledRun, random: Random) -> None:
-    """Extend the path with random protocol steps, until none is enabled or MAX_CALM_STEPS is hit.
+    """Extend the path with random protocol steps, until none is enabled or MAX_FINAL_STEPS is hit.
 
     Steps that fairness does not force, such as noticing a failed link, are taken last.
     """
     fairness = path.graph.fairness
-    for _ in range(MAX_CALM_STEPS):
+    for _ in range(MAX_FINAL_STEPS):
         choices = [choice for choice in path.choices() if fairness.is_internal[choice[0]]]
         if not choices:
             return

@@ -51,7 +51,7 @@ RANDOM_STEP_BUDGET = 6_000
 DELAYS = (0, 0, 1, 2, 4, 30, 30)  # choices for the number of steps before a move
 # How many steps the schedule of an endless run keeps after its last move. Each candidate runs on to
 # the step limit, so keeping all steps would make schedules grow.
-KEPT_CALM_STEPS = 40
+KEPT_FINAL_STEPS = 40
 MAX_REMEMBERED_STEPS = 100_000  # bounds the cache, since the budget ignores skipped steps
 
 
@@ -132,7 +132,7 @@ def is_choice(step: RunStep) -> bool:
     return is_move(step) or verb(step) in ("lose", "repeat")
 
 
-def calm_start(run: BrokerRun) -> int:
+def fault_free_start(run: BrokerRun) -> int:
     """Return the number of steps through the last move, loss or early retransmission."""
     return max((k for k, step in enumerate(run.steps, 1) if is_choice(step)), default=0)
 
@@ -198,7 +198,7 @@ class RecordingBrokers(RunningBrokers):
             message = message_label(channel[0]) if channel else ()
             steps.append(ScheduleStep(step, message, was_at_rest and is_move(step)))
         is_endless = run.failure is not None and run.failure.is_suspected
-        kept = calm_start(run) + KEPT_CALM_STEPS if is_endless else len(steps)
+        kept = fault_free_start(run) + KEPT_FINAL_STEPS if is_endless else len(steps)
         return Schedule(run.setup, steps[:kept], steps[kept:])
 
 

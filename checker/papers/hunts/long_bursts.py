@@ -61,7 +61,7 @@ class LongBurstDriver(BurstDriver):
     ) -> None:
         super().__init__(hunt, UNIFORM, rng, network)
         self.pattern = pattern
-        self.is_calm = True
+        self.is_race_free = True
         self.faults = {}
         self.home = network.value(self.actor).broker
         self.parent = network.value(self.publisher).broker

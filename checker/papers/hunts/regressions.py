@@ -35,10 +35,10 @@ def regression_run(hunter: Hunter, reach: VariantReach | None, seed: int) -> Bro
     hunt = hunter.hunt
     if not (run.inherited and (hunt.is_long(seed) or hunt.is_bursty(seed))):
         return run
-    calm = sifted(hunter, reach, partial(hunter.draw, hunt, seed, is_calm=True))
-    if calm.failures:
-        return calm
-    return replace(run, peaks=Peaks(*map(max, run.judged.peaks, calm.judged.peaks)))
+    race_free = sifted(hunter, reach, partial(hunter.draw, hunt, seed, is_race_free=True))
+    if race_free.failures:
+        return race_free
+    return replace(run, peaks=Peaks(*map(max, run.judged.peaks, race_free.judged.peaks)))
 
 
 def sifted(hunter: Hunter, reach: VariantReach | None, draw: Callable[..., BrokerRun]) -> BrokerRun:

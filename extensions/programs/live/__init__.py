@@ -10,7 +10,7 @@ its states. That costs about a hundred times as much as a step on live objects.
   is late or broken, which is the natural order.
 * `planned/` follows a plan that leaves the natural order in a few places.
 * `ending.py` decides when to stop a run that would go on for ever.
-* `calm.py` continues a run in the natural order, to judge its liveness properties.
+* `fault_free.py` continues a run in the natural order, to judge its liveness properties.
 * `confirmation/` repeats a failure on the guarded model, which gives a trace. Until then, a live
   run has proved nothing.
 

@@ -15,7 +15,7 @@ There are three bounds. The more depends on a stretch, the larger its bound:
 * EXECUTION counts from the last injected delay or fault. A timer that still recurs at its end is
   taken to be endless.
 * SETTLING counts while a liveness property is in doubt. A property that is still unmet in the last
-  quarter is suspected to fail (`calm.py`).
+  quarter is suspected to fail (`fault_free.py`).
 
 A pending timer that has yet to get its turn extends an execution, up to 2,000 steps, or 40,000 if a
 liveness property is unmet.

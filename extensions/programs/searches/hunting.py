@@ -329,7 +329,7 @@ class ProgramHunt:
                     execution = self.execute(live, partial(Prompter, kept, self.last_point))
                 except HandlerError, Unrepeatable:  # the nodes do not start with these choices
                     continue
-                was_suspected = self.unconfirmed[name].calm is not None
+                was_suspected = self.unconfirmed[name].phase_length is not None
                 if name in (failing(execution) if was_suspected else execution.run.failures):
                     self.keep(execution, live)
 

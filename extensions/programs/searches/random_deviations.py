@@ -41,7 +41,7 @@ PATIENCE = 20  # a deviation is dropped if it stays impossible for this many poi
 # rounds mostly repeat.
 ENDLESS_DIVISORS = (1, 4, 16, 16, 64)
 # Like `ENDLESS_DIVISORS`, but for placing a fault in the recovery from an earlier deviation.
-CALM_DIVISORS = (1, 1, 4)
+RECOVERY_DIVISORS = (1, 1, 4)
 # The fraction of first faults that are put at the run's end, when there is most state to recover.
 AT_REST = 0.2
 # The choices for a run's longest delay, with their weights. Long delays are unlikely.
@@ -170,7 +170,7 @@ class LateFaultPrompter(RandomPrompter):
         super().__init__(earlier, rng, is_uniform=True)
         points = earlier.fault_points
         if earlier.end is not End.REST:
-            divisor = rng.choice(CALM_DIVISORS if earlier.decisions else ENDLESS_DIVISORS)
+            divisor = rng.choice(RECOVERY_DIVISORS if earlier.decisions else ENDLESS_DIVISORS)
             points = points[: len(points) // divisor + 1]
         elif not earlier.decisions and rng.random() < AT_REST:
             points = points[-1:]

@@ -1,6 +1,6 @@
 """Find the failures in a random run of the sampler, and shrink them.
 
-These failures have yet to be confirmed. To test liveness, a run ends with a calm phase. Each
+These failures have yet to be confirmed. To test liveness, a run ends with a fault-free phase. Each
 liveness property should *settle* there: become true and stay true. If it does not, that is a
 failure too.
 
@@ -23,21 +23,21 @@ from roamcheck.checker.support.winding_up import shrinking
 from roamcheck.model.interface import Property
 from roamcheck.nodes.analysis.none_results import TruthyResult
 from roamcheck.nodes.errors import HandlerError
-from roamcheck.programs.live.calm import (
-    MIN_STEPS,
-    Calm,
-    CalmPhase,
-    OutOfTime,
-    lengthen,
-    longest_calm,
-    refuse_results,
-)
 from roamcheck.programs.live.confirmation.unconfirmed import (
     Effort,
     UnconfirmedFailure,
     UnconfirmedFailures,
 )
 from roamcheck.programs.live.ending import LAST_QUARTER, SETTLING
+from roamcheck.programs.live.fault_free import (
+    MIN_STEPS,
+    FaultFreePhase,
+    OutOfTime,
+    PhaseLength,
+    lengthen,
+    longest_phase,
+    refuse_results,
+)
 from roamcheck.programs.live.model import LiveModel
 from roamcheck.programs.live.replays import Attempt, LiveRun, LiveShrinker, Turn
 
@@ -54,13 +54,14 @@ class RandomFailures:
         self.executor = live.executor
         self.properties = live.properties
         self.unconfirmed = unconfirmed
-        self.lengthened = 0  # steps of calm phases, beyond their least length
-        self.deadline = inf  # when the current calm phase or shrinking must end, in elapsed seconds
+        self.lengthened = 0  # steps of fault-free phases, beyond their least length
+        self.deadline = inf  # when the current phase or shrinking must end, in elapsed seconds
 
     def failures_of(self, run: LiveRun) -> list[UnconfirmedFailure]:
         """Finish a random run, and return a failure for each violated or unsettled property.
 
-        A run that has not failed first gets a calm phase, if a liveness property is undecided.
+        A run that has not failed first gets a fault-free phase, if a liveness property is
+        undecided.
         """
         unsettled: list[str] = []
         length = len(run.taken)
@@ -71,7 +72,7 @@ class RandomFailures:
             replay = partial(LiveRun.replay, run.observer, run.origin, name="")
             runs = chain([run], map(replay, repeat([*run.turns])))
             self.deadline = self.ledger.seconds or inf
-            phase, unsettled = self.live.guarded(lambda: self.run_calmly(next(runs), watched))
+            phase, unsettled = self.live.guarded(lambda: self.run_fault_free(next(runs), watched))
             run = phase.run
             # The caller has counted only the random part.
             self.ledger.steps += phase.length
@@ -89,28 +90,30 @@ class RandomFailures:
         if self.ledger.elapsed >= self.deadline:
             raise OutOfTime
 
-    def on_calm_step(self, length: int) -> None:
-        """Show the progress of a calm phase, and raise on Ctrl-C or at the time limit."""
-        self.heed(f"calm step {length:,}")
+    def on_phase_step(self, length: int) -> None:
+        """Show the progress of a fault-free phase, and raise on Ctrl-C or at the time limit."""
+        self.heed(f"fault-free step {length:,}")
 
-    def run_calmly(self, run: LiveRun, watched: list[Property]) -> tuple[CalmPhase, list[str]]:
-        """Add a calm phase to `run`. Return the phase and the properties that have not settled.
+    def run_fault_free(
+        self, run: LiveRun, watched: list[Property]
+    ) -> tuple[FaultFreePhase, list[str]]:
+        """Add a fault-free phase to `run`. Return the phase and the unsettled properties.
 
         If time runs out, no property is returned.
         """
-        phase = CalmPhase(run, watched, self.on_calm_step)
+        phase = FaultFreePhase(run, watched, self.on_phase_step)
         with suppress(OutOfTime):
             return phase, self.unsettled(phase)
         return phase, []
 
-    def unsettled(self, phase: CalmPhase) -> list[str]:
-        """Run a calm phase, and return the properties that do not settle in it.
+    def unsettled(self, phase: FaultFreePhase) -> list[str]:
+        """Run a fault-free phase, and return the properties that do not settle in it.
 
         The phase starts short, and is lengthened if a property is unsettled and not yet suspected.
         Lengthening may use about half of all the search's steps. Beyond that budget, return `[]`.
         """
         ledger = self.ledger
-        phase.extend(min(MIN_STEPS, longest_calm(phase)))
+        phase.extend(min(MIN_STEPS, longest_phase(phase)))
         # A result such as 1 instead of a bool is a mistake, which no waiting will mend.
         refuse_results(phase, TruthyResult)
         # Drop the properties that already failed to settle in an earlier run. Only a run that stops
@@ -124,12 +127,12 @@ class RandomFailures:
         return unsettled
 
     def failure_of(
-        self, run: LiveRun, name: str, length: int, phase: CalmPhase | None
+        self, run: LiveRun, name: str, length: int, phase: FaultFreePhase | None
     ) -> UnconfirmedFailure:
         """Return the record of a random run that fails the property `name`.
 
-        `length` is that of its random part. For a suspicion, `phase` is the calm phase that has not
-        settled.
+        `length` is that of its random part. For a suspicion, `phase` is the fault-free phase that
+        has not settled.
         """
         ledger = self.ledger
         return UnconfirmedFailure(
@@ -141,7 +144,7 @@ class RandomFailures:
             sampled_length=length,
             found_length=len(run.turns),
             effort=Effort.of(ledger),
-            calm=None if phase is None else Calm.of(phase),
+            phase_length=None if phase is None else PhaseLength.of(phase),
             needs_shrinking=True,
         )
 
@@ -159,7 +162,7 @@ class RandomFailures:
             self.deadline = ledger.elapsed + share
         try:
             with shrinking():
-                if failure.calm is not None:
+                if failure.phase_length is not None:
                     self.shrink_suspicion(failure)
                 elif self.live.guarded(self.failing, failure, failure.turns)[1] is not None:
                     attempt = partial(self.live.guarded, self.failing, failure)
@@ -180,7 +183,7 @@ class RandomFailures:
         """Replay `turns`, a candidate in shrinking, to see whether the same property still fails.
 
         Return (steps spent, turns taken) if it fails, and (steps spent, None) if it passes or the
-        replay raises. Calm steps may be added, up to one step beyond the length of `turns`.
+        replay raises. Fault-free steps may be added, up to one step beyond the length of `turns`.
         """
         self.heed(f"shrinking, trying {len(turns):,} steps")
         prop = self.properties.get(failure.name)
@@ -188,16 +191,16 @@ class RandomFailures:
             run = LiveRun.replay(self.live.observer, failure.origin, turns, failure.name)
             # The failure may show only once the remaining messages are delivered.
             if not run.failures and prop is not None and prop.kind not in STATE_KINDS:
-                CalmPhase(run).extend(len(turns) - len(run.turns) + 1)
+                FaultFreePhase(run).extend(len(turns) - len(run.turns) + 1)
             return len(run.turns), run.turns if failure.name in run.failures else None
         return len(turns), None
 
     def shrink_suspicion(self, failure: UnconfirmedFailure) -> None:
         """Shrink a failure whose property has not settled.
 
-        A full calm phase for every candidate would cost too much, but a short phase also accepts
-        runs that would settle later. So the result is kept only if a full phase leaves it unsettled
-        too. Otherwise shrinking starts again, with phases at least twice as long.
+        A full fault-free phase for every candidate would cost too much, but a short phase also
+        accepts runs that would settle later. So the result is kept only if a full phase leaves it
+        unsettled too. Otherwise shrinking starts again, with phases at least twice as long.
         """
         length = MIN_STEPS
         while length <= SETTLING.least_steps:
@@ -209,34 +212,34 @@ class RandomFailures:
             phase, unsettled = self.live.guarded(self.long_phase, failure, shrinker.best)
             if unsettled and self.ledger.elapsed < self.deadline:  # else it was cut short
                 failure.turns = shrinker.best
-                failure.calm = Calm.of(phase)
+                failure.phase_length = PhaseLength.of(phase)
                 return
             length = max(2 * length, phase.length // 2)
 
     def long_phase(
         self, failure: UnconfirmedFailure, turns: Sequence[Turn]
-    ) -> tuple[CalmPhase, list[str]]:
-        """Replay `turns`, and add a full calm phase. Return the phase and a list of property names.
+    ) -> tuple[FaultFreePhase, list[str]]:
+        """Replay `turns`, and add a full fault-free phase. Return it and some property names.
 
         The list has the failure's property if it stays unsettled. So a shrunk run is tested as
         strictly as the original was.
         """
         run = LiveRun.replay(self.live.observer, failure.origin, turns, failure.name)
-        phase = CalmPhase(run, [self.properties[failure.name]], self.on_calm_step)
+        phase = FaultFreePhase(run, [self.properties[failure.name]], self.on_phase_step)
         return phase, lengthen(phase)
 
     def unsettling(
         self, failure: UnconfirmedFailure, length: int, turns: Sequence[Turn]
     ) -> Attempt:
-        """Replay `turns` and `length` calm steps, to see whether the failure's property settles.
+        """Replay `turns` and `length` fault-free steps, to see whether the property settles.
 
-        Return (steps spent, turns before the calm phase) if it stays unsettled. Return (steps
+        Return (steps spent, turns before the fault-free phase) if it stays unsettled. Return (steps
         spent, None) if it settles or the replay raises.
         """
         self.heed(f"shrinking, trying {len(turns):,} steps")
         with suppress(Unrepeatable, HandlerError):
             run = LiveRun.replay(self.live.observer, failure.origin, turns, failure.name)
-            phase = CalmPhase(run, [self.properties[failure.name]])
+            phase = FaultFreePhase(run, [self.properties[failure.name]])
             phase.extend(length)
             if phase.unsettled(LAST_QUARTER):
                 return len(run.turns), run.turns[: phase.start]

@@ -187,7 +187,7 @@ def test_a_dead_task_beside_an_endless_loop_has_a_trace():
     assert place in prop.reason
     assert f"crash raises {place}, and ends" in str(prop.trace)
     assert prop.trace.time == 1
-    assert prop.verdict.calm_seconds % 30 == 29
+    assert prop.verdict.fault_free_seconds % 30 == 29
 
 
 def test_no_method_of_a_program_is_taken_for_a_misspelled_handler():

@@ -1,4 +1,4 @@
-"""What `search` makes of a run of programs: shrinking, confirmation and the calm phase."""
+"""What `search` makes of a run of programs: shrinking, confirmation and the fault-free phase."""
 
 import asyncio
 
@@ -255,7 +255,7 @@ def test_a_stored_finding_is_tried_first(tmp_path):
     assert again["few"].trace.length == first["few"].trace.length == 6
 
 
-# ---- the calm phase ------------------------------------------------------------------------------
+# ---- the fault-free phase ------------------------------------------------------------------------
 
 
 def has_heard(b):
@@ -306,7 +306,7 @@ def test_a_run_that_never_settles_is_a_suspicion(options, tmp_path):
     (found,) = result.properties.values()
     assert (result.exit_code, found.cells()[0]) == (3, "suspected")
     assert found.to_json()["suspicion"]["calm_steps"] == 400
-    assert "a calm phase of 400 steps" in found.reason
+    assert "a fault-free phase of 400 steps" in found.reason
     found.trace.save(tmp_path / "run.jsonl")
     assert replay(tmp_path / "run.jsonl", network).length == found.trace.length
 

@@ -48,12 +48,12 @@ class TimedShrinker(Shrinker):
         timing = run.timing
         assert timing is not None
         self.hunter = hunter
-        calm = timing.end - timing.calm_start
+        duration = timing.end - timing.fault_free_start
         respite = timing.respites.get(self.failure.property)
-        self.hold = 2 * (calm if respite is None else respite) + min(2 * timing.round, calm)
+        self.hold = 2 * (duration if respite is None else respite) + min(2 * timing.round, duration)
         self.hold += min(timing.periods, default=timing.round)
         is_late = respite is not None and run.loop is None
-        self.quick_spans = [n for n in QUICK_SPANS if is_late and 2 * n * timing.span < calm]
+        self.quick_spans = [n for n in QUICK_SPANS if is_late and 2 * n * timing.span < duration]
 
     def result(self) -> FastRun:
         best = super().result()
@@ -87,10 +87,10 @@ class TimedShrinker(Shrinker):
         run = self.best
         if run.loop is None or self.is_small_enough():
             return
-        calm_start = max(self.move_positions(), default=-1) + 1
+        fault_free_start = max(self.move_positions(), default=-1) + 1
         drawn = 0
-        while calm_start + drawn < run.loop and self.best is run:
-            script = Script(run.graph, run.steps[: calm_start + drawn])
+        while fault_free_start + drawn < run.loop and self.best is run:
+            script = Script(run.graph, run.steps[: fault_free_start + drawn])
             candidate = next(self.runs_of(script, 0))
             if candidate.loop is not None:
                 self.adopt(candidate)

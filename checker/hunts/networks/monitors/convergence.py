@@ -22,8 +22,8 @@ class Lapses:
         self.restart(0, 0)
 
     def restart(self, time: int, position: int) -> None:
-        self.calm_time = self.good_time = time  # all have held since `good_time`
-        self.calm_position = self.good_position = position
+        self.fault_free_time = self.good_time = time  # all have held since `good_time`
+        self.fault_free_position = self.good_position = position
         self.times: dict[str, int] = {}  # by property, the last time at which it was false
         # Each property's last failure, with its position.
         self.latest: dict[str, tuple[int, Failure]] = {}
@@ -40,7 +40,7 @@ class Lapses:
                 self.current.pop(name, None)
                 continue
             self.latest[name] = position, failure
-            respite = time - self.times.get(name, self.calm_time)
+            respite = time - self.times.get(name, self.fault_free_time)
             self.respites[name] = max(respite, self.respites.get(name, 0))
         if self.current:
             self.prolong(time, position)

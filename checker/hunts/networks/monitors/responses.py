@@ -1,6 +1,6 @@
 """Track the `leads_to` properties of a random run: has every trigger had its response?
 
-The *calm phase* is the run after its last move or fault.
+A run is fault-free after its last move or fault.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ class Responses:
     def __init__(self, properties: Sequence[Obligations], is_large: bool) -> None:
         self.properties = properties
         # Skipping steps could miss a response and raise a false alarm. So in a large network,
-        # costly properties are instead followed only in the calm phase.
+        # costly properties are instead followed only in the fault-free phase.
         self.postponed = [prop for prop in properties if is_large and prop.is_costly]
         self.followed = [prop for prop in properties if prop not in self.postponed]
-        self.calm_from = 0
+        self.fault_free_from = 0
         self.first_end = 0  # where the run would have ended if no response were awaited
 
     def observe(
@@ -33,7 +33,7 @@ class Responses:
             prop.update(state, changed, position, time)
 
     def note_end_of_faults(self, state: SparseState, position: int, time: int) -> None:
-        self.calm_from = position
+        self.fault_free_from = position
         if self.postponed:
             self.followed = [*self.properties]
             self.observe(state, None, position, time)
@@ -55,7 +55,7 @@ class Responses:
 
         Recent triggers are ignored, since new ones may keep coming. A trigger is old if it came
         before the run could first have ended (`first_end`). A limit may stop the run before then,
-        so a trigger before the middle of the calm phase is old too.
+        so a trigger before the middle of the fault-free phase is old too.
         """
-        middle = (self.calm_from + position) // 2
+        middle = (self.fault_free_from + position) // 2
         return bool(self.properties and self.unanswered(max(self.first_end, middle)))

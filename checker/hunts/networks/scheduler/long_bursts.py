@@ -117,7 +117,7 @@ class LongBurstMaker(BurstMaker):
         A disabled move is retried once the network is idle.
         """
         if not self.make_like(key):
-            self.calm()
+            self.wait_until_idle()
             if not self.make_like(key):
                 return False
         if not is_hurried:
@@ -182,7 +182,7 @@ class LongBurstMaker(BurstMaker):
             if not others or not running.attempt(key_serving(channel), (others[0],)):
                 return
 
-    def calm(self) -> None:
+    def wait_until_idle(self) -> None:
         self.deliver()
         if self.driver.has_rest_move:
             self.driver.rest()

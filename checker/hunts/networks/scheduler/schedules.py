@@ -74,14 +74,14 @@ class Drawn(Punctual):
         self.has_drift = False
         self.is_slow = defaultdict[str, bool](lambda: rng.random() < 0.5)  # by node
         self.drifting: set[Range] = set()  # the ranges of the timers that have drifted
-        self.is_calm = False
+        self.is_fault_free = False
         self.prompt_until = 0  # a message that can arrive before this time takes its least delay
 
     def stop_drawing(self) -> None:
         self.is_drawing = False
 
     def note_end_of_faults(self) -> None:
-        self.is_calm = True
+        self.is_fault_free = True
         if self.rng.random() >= VARYING_SHARE:
             self.steady_from = self.clock.layout.now + self.period() + self.crossing_time()
 
@@ -115,7 +115,7 @@ class Drawn(Punctual):
         random again, since the protocol may need that jitter to break a tie.
         """
         bounds = timer.duration - (timer.latest - timer.earliest), timer.duration
-        if not bounds[0] or (self.is_calm and not is_narrow(bounds)):  # at 0, time would stop
+        if not bounds[0] or (self.is_fault_free and not is_narrow(bounds)):  # at 0, time would stop
             return False
         self.drifting.add(bounds)
         return True

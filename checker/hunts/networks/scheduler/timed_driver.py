@@ -111,7 +111,7 @@ class TimedDriver(Driver):
         # have backed off during the pause, and been cancelled.
         is_too_brief = ending is Ending.BRIEF and not self.had_long_pause
         return Timing(
-            calm_start=lapses.calm_time,
+            fault_free_start=lapses.fault_free_time,
             end=now,
             held=now - lapses.good_time,
             span=self.rule.span_rounds * self.rule.round_time(),

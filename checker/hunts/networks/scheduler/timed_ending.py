@@ -196,18 +196,20 @@ class TimedEnding:
         """
         lapses = self.lapses
         found = []
-        time = lapses.good_time - lapses.calm_time
-        steps = lapses.good_position - lapses.calm_position
+        time = lapses.good_time - lapses.fault_free_time
+        steps = lapses.good_position - lapses.fault_free_position
         is_hasty = self.patience is not None and self.patience.spans is not None
         has_deadline = self.timeline.within < inf
         if (is_hasty or not has_deadline) and self.is_overdue(haste * time, haste * steps):
             found += lapses.after(lapses.good_position - 1)
         for prop in self.monitors.responses.properties:
             if prop.open:
-                position, time = max(prop.oldest(), (lapses.calm_position, lapses.calm_time))
+                position, time = max(
+                    prop.oldest(), (lapses.fault_free_position, lapses.fault_free_time)
+                )
                 waited = self.layout.now - time
                 if self.is_overdue(haste * waited, haste * (len(self.running.steps) - position)):
-                    lapses.respites[prop.name] = time - lapses.calm_time
+                    lapses.respites[prop.name] = time - lapses.fault_free_time
                     found.append(prop.failure())
         return found
 
@@ -220,7 +222,7 @@ class TimedEnding:
         rounds = time // self.round_time()
         if self.patience is not None and self.patience.spans is not None:
             return rounds >= self.patience.spans * self.span_rounds
-        if time < RECOVERY_FACTOR * self.lapses.calm_time:
+        if time < RECOVERY_FACTOR * self.lapses.fault_free_time:
             return False
         if time < RECOVERY_FACTOR * self.timeline.clock_wait_limit():
             return False

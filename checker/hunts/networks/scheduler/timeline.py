@@ -110,7 +110,7 @@ class Timeline:
             self.judge()
         if lapses.current and not self.judgement.ending:
             lapses.prolong(time, len(running.steps))
-            if running.is_calm or not running.due_moves():  # a calm run has tried its due moves
+            if running.is_fault_free or not running.due_moves():  # `is_fault_free`: already tried
                 self.count_lateness(time)
         if not self.judgement.ending:
             self.agenda.move_to(time)
@@ -200,7 +200,7 @@ class Timeline:
         for prop in self.monitors.responses.properties:
             if prop.sides[-1].reads_clock:
                 timed.add(prop.name)
-                lapses.respites[prop.name] = self.layout.now - lapses.calm_time
+                lapses.respites[prop.name] = self.layout.now - lapses.fault_free_time
         for failure in (
             *lapses.current.values(),
             *self.monitors.responses.unanswered(len(self.running.steps)),

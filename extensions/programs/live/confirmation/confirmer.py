@@ -4,8 +4,8 @@ For speed, searches run on live objects, without the guards that check determini
 is *unconfirmed*. It becomes a violation once its steps also fail on the guarded model. That may
 take long, so the failure is first announced and saved as unconfirmed.
 
-A run may end with a calm phase. A liveness property that stays unmet there gives a kind of failure
-called a suspicion.
+A run may end with a fault-free phase. A liveness property that stays unmet there gives a kind of
+failure called a suspicion.
 
 Any step may ask for a rebuild of the model. The search then starts a new attempt, and keeps only
 its `UnconfirmedFailures`.
@@ -32,8 +32,8 @@ from roamcheck.checker.verdicts.verdict import Suspected, Unconfirmed, Unknown
 from roamcheck.model.interface import PropertyKind
 from roamcheck.nodes.errors import RebuildModel
 from roamcheck.nodes.learned import NOTHING_LEARNED, RebuildWith
-from roamcheck.programs.live.calm import (
-    CalmPhase,
+from roamcheck.programs.live.fault_free import (
+    FaultFreePhase,
 )
 from roamcheck.programs.live.model import LiveModel
 from roamcheck.programs.live.observer import UNRETRIEVED
@@ -46,9 +46,9 @@ from .stored_failures import encode_failure
 from .stuck_tasks import stuck_point
 from .unconfirmed import Effort, UnconfirmedFailure, UnconfirmedFailures
 
-CYCLE_STEPS = 150  # the steps of a calm phase in which the guarded model looks for a cycle
-# A suspicion's trace shows at least this many calm steps, if the property is false by then.
-SHOWN_CALM_STEPS = 20
+CYCLE_STEPS = 150  # the steps of a fault-free phase in which the guarded model looks for a cycle
+# A suspicion's trace shows at least this many fault-free steps, if the property is false by then.
+SHOWN_PHASE_STEPS = 20
 SPOT_CHECK_STEPS = 20
 # After Ctrl-C, a failure is still confirmed if that takes at most GRACE_SECONDS, or at most
 # GRACE_STEPS.
@@ -192,7 +192,9 @@ class Confirmer:
         `obstacle` says why there is no trace.
         """
         finding = (
-            "fails" if failure.calm is None or failure.name == NO_EXCEPTION else "does not settle"
+            "fails"
+            if failure.phase_length is None or failure.name == NO_EXCEPTION
+            else "does not settle"
         )
         if self.is_goal(failure.name):
             finding = "reaches it"
@@ -229,14 +231,14 @@ class Confirmer:
         indices = self.ledger.indices(name)
         if not indices:
             return None
-        if name == NO_EXCEPTION and failure.calm is not None:
+        if name == NO_EXCEPTION and failure.phase_length is not None:
             return self.confirm_dead_task(failure)
-        # `length` leaves out the calm phase, which only a suspicion (`failure.calm`) has.
+        # `length` leaves out the fault-free phase, which only a suspicion has.
         live, length, loop = self.live.guarded(self.replayed, failure)
         stuck = length
-        if failure.calm is not None and loop is None:
+        if failure.phase_length is not None and loop is None:
             live, stuck = self.live.guarded(self.replayed_until_stuck, failure)
-        fails = name in live.failures or failure.calm is not None
+        fails = name in live.failures or failure.phase_length is not None
         if not fails and failure.layout is not ledger.model.layout:
             return None  # the failure relied on an assumption that a rebuild has dropped
         # Also look for an exception, which any step on the way may raise.
@@ -265,16 +267,16 @@ class Confirmer:
             if name == NO_EXCEPTION:
                 ledger.pending -= indices
         elif (
-            failure.calm is not None
+            failure.phase_length is not None
             and (end := self.false_at(run, name, length, stuck)) is not None
         ):
             ledger.suspicions[name] = Suspected(
-                str(failure.calm),
+                str(failure.phase_length),
                 initial=run.initial,
                 steps=tuple(run.steps[:end]),
-                calm_start=length,
-                calm_steps=failure.calm.steps,
-                calm_seconds=round(failure.calm.seconds, 6),
+                fault_free_start=length,
+                fault_free_steps=failure.phase_length.steps,
+                fault_free_seconds=round(failure.phase_length.seconds, 6),
                 deviations=failure.deviations,
             )
         elif follower.has_raised:
@@ -313,9 +315,9 @@ class Confirmer:
             + " end that" * (not text.endswith(UNRETRIEVED)),
             initial=run.initial,
             steps=tuple(run.steps),
-            calm_start=len(run.steps),
-            calm_steps=len(live.taken) - len(run.steps),
-            calm_seconds=live.seconds_since(length),
+            fault_free_start=len(run.steps),
+            fault_free_steps=len(live.taken) - len(run.steps),
+            fault_free_seconds=live.seconds_since(length),
             deviations=failure.deviations,
         )
         return None
@@ -343,42 +345,45 @@ class Confirmer:
         return live.raising_step is not None or (prop is not None and prop.kind in STATE_KINDS)
 
     def replayed(self, failure: UnconfirmedFailure) -> tuple[LiveRun, int, int | None]:
-        """Return the run of a failure, its length before the calm phase, and where a cycle begins.
+        """Return a failure's run, and where its fault-free phase and a cycle begin.
 
         A cycle is sought only if the programs share one clock. Otherwise the guarded model notices
         cycles itself.
         """
         live = LiveRun.replay(self.live.observer, failure.origin, failure.turns, failure.name)
         length = len(live.taken)
-        # For a suspicion, add calm steps until a state repeats.
+        # For a suspicion, add fault-free steps until a state repeats.
         loop = None
-        if failure.calm is not None and self.executor.layout.learned.has_common_clock:
-            loop = extend_to_cycle(CalmPhase(live))
+        if failure.phase_length is not None and self.executor.layout.learned.has_common_clock:
+            loop = extend_to_cycle(FaultFreePhase(live))
         return live, length, loop
 
     def replayed_until_stuck(self, failure: UnconfirmedFailure) -> tuple[LiveRun, int]:
         """Replay a suspicion that has no cycle. Return its run, and the step at which progress
         ended.
         """
-        assert failure.calm is not None
+        assert failure.phase_length is not None
         live = LiveRun.replay(self.live.observer, failure.origin, failure.turns, failure.name)
-        steps = max(failure.calm.steps, CYCLE_STEPS)
+        steps = max(failure.phase_length.steps, CYCLE_STEPS)
         return live, stuck_point(
-            CalmPhase(live, on_step=partial(self.on_confirmed_step, steps)), steps
+            FaultFreePhase(live, on_step=partial(self.on_confirmed_step, steps)), steps
         )
 
-    def false_at(self, run: SampledRun, name: str, calm_start: int, stuck: int) -> int | None:
+    def false_at(self, run: SampledRun, name: str, fault_free_start: int, stuck: int) -> int | None:
         """Return a length for a suspicion's trace, such that the property is false at its end.
 
-        If possible, the trace shows SHOWN_CALM_STEPS steps of the calm phase, and reaches step
-        `stuck`, after which nothing new happens. Return None if the property is true throughout the
-        calm phase.
+        If possible, the trace shows SHOWN_PHASE_STEPS steps of the fault-free phase, and reaches
+        step `stuck`, after which nothing new happens. Return None if the property is true
+        throughout the fault-free phase.
 
         A `leads_to` counts as false while it awaits a response. Termination always counts as false.
         """
         prop = self.properties[name]
-        shown = min(max(calm_start + SHOWN_CALM_STEPS, stuck), len(run.steps))
-        ends: list[int] = [*range(shown, calm_start - 1, -1), *range(shown + 1, len(run.nodes))]
+        shown = min(max(fault_free_start + SHOWN_PHASE_STEPS, stuck), len(run.steps))
+        ends: list[int] = [
+            *range(shown, fault_free_start - 1, -1),
+            *range(shown + 1, len(run.nodes)),
+        ]
         for end in ends:
             if prop.kind is PropertyKind.LEADS_TO:
                 if has_unmet_premise(run.graph, prop, run.nodes[: end + 1], end):

@@ -16,14 +16,14 @@ from typing import Any
 from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.interface import State
 from roamcheck.nodes.interface import NodeState
-from roamcheck.programs.live.calm import CalmPhase
 from roamcheck.programs.live.ending import SETTLING
+from roamcheck.programs.live.fault_free import FaultFreePhase
 from roamcheck.programs.live.network import is_program
 from roamcheck.programs.live.planned.fingerprints import Fingerprints, timeless_program
 from roamcheck.programs.runtime.discarded import COPIES
 
 
-def extend_to_cycle(phase: CalmPhase) -> int | None:
+def extend_to_cycle(phase: FaultFreePhase) -> int | None:
     """Extend the run until a state repeats, ignoring the time. Return where the cycle begins.
 
     The result is the run's length at the first visit, or None if no state repeats.

@@ -26,7 +26,7 @@ from roamcheck.model.classes.calls import Tape
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.interface import Model, Step, StepKind
 from roamcheck.model.support.formats import NETWORK_TRACE
-from roamcheck.programs.live.calm import Calm
+from roamcheck.programs.live.fault_free import PhaseLength
 from roamcheck.programs.live.replays import Origin, RandomStart, Turn
 from roamcheck.programs.live.tapes import TapedStart
 
@@ -52,7 +52,7 @@ def encode_failure(failure: UnconfirmedFailure, system: System, model: Model) ->
         "unconfirmed": {
             "start": encode_origin(failure.origin),
             "choices": [turn.tape for turn in failure.turns],
-            "calm": failure.calm,
+            "calm": failure.phase_length,
         },
     }
     if failure.deviations is not None:
@@ -72,7 +72,7 @@ def decode_failure(recording: NetworkRecording) -> UnconfirmedFailure:
     try:
         origin = decode_origin(stored["start"])
         tapes = [*map(decode_tape, stored["choices"])]
-        calm = decode_calm(stored["calm"])
+        phase_length = decode_phase_length(stored["calm"])
         ticks = {round(tick_seconds(step) * MICROSECONDS) for step in steps}
     except LookupError, TypeError, ValueError, OverflowError:
         raise FileError(DAMAGED) from None
@@ -87,7 +87,7 @@ def decode_failure(recording: NetworkRecording) -> UnconfirmedFailure:
         sampled_length=len(steps),
         found_length=len(steps),
         effort=Effort(1, len(steps), len(steps)),
-        calm=calm,
+        phase_length=phase_length,
         deviations=recording.header.deviations,
     )
 
@@ -112,8 +112,8 @@ def decode_tape(stored: Any) -> Tape:
     return tuple(map(int, stored))
 
 
-def decode_calm(stored: Any) -> Calm | None:
+def decode_phase_length(stored: Any) -> PhaseLength | None:
     if stored is None:
         return None
     steps, seconds, awaited_seconds = stored
-    return Calm(int(steps), float(seconds), float(awaited_seconds))
+    return PhaseLength(int(steps), float(seconds), float(awaited_seconds))

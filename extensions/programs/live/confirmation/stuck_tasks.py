@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 from weakref import ref
 
-from roamcheck.programs.live.calm import CalmPhase
 from roamcheck.programs.live.ending import SETTLING
+from roamcheck.programs.live.fault_free import FaultFreePhase
 from roamcheck.programs.live.network import is_program
 from roamcheck.programs.live.replays import LiveRun
 from roamcheck.programs.runtime.discarded import COPIES
@@ -68,7 +68,7 @@ class StuckTasks:
         return max([self.last_news, *stuck])
 
 
-def stuck_point(phase: CalmPhase, most_steps: int) -> int:
+def stuck_point(phase: FaultFreePhase, most_steps: int) -> int:
     """Extend a new phase to up to `most_steps`, and return the run's length when it got stuck.
 
     The phase ends early once nothing new has happened for `SETTLING.least_steps` steps.

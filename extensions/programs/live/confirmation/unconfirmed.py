@@ -18,7 +18,7 @@ from roamcheck.checker.hunts.sampling.sampler import RunLedger
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.checker.verdicts.deviation import Deviation
 from roamcheck.model.interface import Model, Step
-from roamcheck.programs.live.calm import Calm
+from roamcheck.programs.live.fault_free import PhaseLength
 from roamcheck.programs.live.replays import Origin, Turn
 
 
@@ -46,7 +46,7 @@ class UnconfirmedFailure:
     sampled_length: int  # the run's steps before its final, fault-free phase
     found_length: int  # before shrinking
     effort: Effort  # what the search had spent when it found the failure
-    calm: Calm | None = None  # for a liveness failure, the fault-free phase after the turns
+    phase_length: PhaseLength | None = None  # of the fault-free phase, for a liveness failure
     deviations: tuple[Deviation, ...] | None = None  # None for a random run
     needs_shrinking: bool = False
 

@@ -1,8 +1,8 @@
 """Judge the liveness properties of a run with planned delays and faults that never ends by itself.
 
 A property passes if it was true for the latter half of the steps since the last deviation.
-Otherwise the run gets a long, fault-free extension (`CalmPhase`). A property that is still unmet
-then is *suspected* to fail.
+Otherwise the run gets a long, fault-free extension (`FaultFreePhase`). A property that is still
+unmet then is *suspected* to fail.
 """
 
 from __future__ import annotations
@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from roamcheck.model.interface import Property
-from roamcheck.programs.live.calm import Calm, CalmPhase, lengthen, unmet
 from roamcheck.programs.live.ending import LAST_QUARTER
+from roamcheck.programs.live.fault_free import FaultFreePhase, PhaseLength, lengthen, unmet
 from roamcheck.programs.live.schedule import Schedule
 
 
@@ -22,7 +22,7 @@ class Goals:
         self.start = 0  # the length of the run after its latest deviation
         # For each property, the latest range of steps during which it was unmet.
         self.unmet: dict[str, range] = {}
-        self.suspected: dict[str, Calm] = {}
+        self.suspected: dict[str, PhaseLength] = {}
         self.unjudged: list[str] = []  # unmet at the end of a run too short to judge them
 
     def restart(self) -> None:
@@ -49,14 +49,14 @@ class Goals:
         """Record the property `name` as suspected, because it fails if the run ends here."""
         length = len(self.schedule.run.taken)
         self.unmet[name] = range(length, length + 1)
-        self.suspected[name] = Calm(steps=0, seconds=0, awaited_seconds=0)
+        self.suspected[name] = PhaseLength(steps=0, seconds=0, awaited_seconds=0)
 
     def settle(self, on_step: Callable[[int], None]) -> None:
         """Continue the run for as long as a property is in doubt."""
         run = self.schedule.run
         if doubtful := self.doubtful():
-            phase = CalmPhase(run, doubtful, on_step, self.schedule)
-            self.suspected = dict.fromkeys(lengthen(phase), Calm.of(phase))
+            phase = FaultFreePhase(run, doubtful, on_step, self.schedule)
+            self.suspected = dict.fromkeys(lengthen(phase), PhaseLength.of(phase))
             self.unjudged = [n for n in phase.unsettled(LAST_QUARTER) if n not in self.suspected]
             if run.failures:  # another property has ended the phase
                 self.unjudged = [prop.name for prop in doubtful if prop.name not in run.failures]

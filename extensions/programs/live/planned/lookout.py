@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.interface import PropertyKind
-from roamcheck.programs.live.calm import Calm
+from roamcheck.programs.live.fault_free import PhaseLength
 
 from .alternatives import Alternatives
 from .fingerprints import Fingerprints
@@ -161,10 +161,12 @@ class Lookout:
         """
         goals = self.goals
         last = self.visits[-1]
-        calm = Calm(last.steps - goals.start, last.whole.time / MICROSECONDS, awaited_seconds=0)
+        phase_length = PhaseLength(
+            last.steps - goals.start, last.whole.time / MICROSECONDS, awaited_seconds=0
+        )
         for prop in goals.unmet_since(first.steps):
             if prop.kind is PropertyKind.EVENTUALLY_ALWAYS:
-                goals.suspected[prop.name] = calm
+                goals.suspected[prop.name] = phase_length
         return bool(goals.suspected)
 
     def leads_to_calm(self, leg: Leg) -> bool:

@@ -25,9 +25,9 @@ from math import inf
 
 from roamcheck.checker.counterexamples.traces.elapsed import format_seconds
 from roamcheck.model.compiler.durations import MICROSECONDS
-from roamcheck.programs.live.calm import unmet
 from roamcheck.programs.live.ending import FURTHEST, HOUR, MOST_STEPS
 from roamcheck.programs.live.events import Rank
+from roamcheck.programs.live.fault_free import unmet
 from roamcheck.programs.live.planned.execution import Execution
 from roamcheck.programs.live.planned.plans import End
 from roamcheck.programs.live.timers import Site, Timer

@@ -162,8 +162,8 @@ def failure_of(execution: Execution, name: str, ledger: RunLedger) -> Unconfirme
     The failure is not to be shrunk: leaving out a step would itself be a deviation.
     """
     run = execution.run
-    calm = execution.goals.suspected.get(name)
-    turns = run.turns if calm is None else run.turns[: execution.goals.unmet[name].start]
+    phase_length = execution.goals.suspected.get(name)
+    turns = run.turns if phase_length is None else run.turns[: execution.goals.unmet[name].start]
     return UnconfirmedFailure(
         name,
         origin=run.origin,
@@ -173,6 +173,6 @@ def failure_of(execution: Execution, name: str, ledger: RunLedger) -> Unconfirme
         sampled_length=len(turns),
         found_length=len(turns),
         effort=Effort.of(ledger),
-        calm=calm,
+        phase_length=phase_length,
         deviations=tuple(execution.log.entries),
     )

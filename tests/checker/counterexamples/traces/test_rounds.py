@@ -203,7 +203,7 @@ def restless(number):
 
 
 @pytest.mark.slow
-def test_the_middle_of_a_long_calm_phase_keeps_only_changes_of_truth():
+def test_the_middle_of_a_long_fault_free_phase_keeps_only_changes_of_truth():
     trace = run(network(restless, goal=lambda b: b.value == "route30"), length=300)
     text = str(trace)
     shown = {*map(int, re.findall(r"b receives (\d+)", text))}
@@ -212,7 +212,7 @@ def test_the_middle_of_a_long_calm_phase_keeps_only_changes_of_truth():
     assert str(replace(trace, shows_every_step=True)).count("b receives") == 60
 
 
-def test_a_long_violation_of_safety_has_no_calm_phase():
+def test_a_long_violation_of_safety_has_no_fault_free_phase():
     def is_early(listener: Listener):
         return listener.value != "route50"
 

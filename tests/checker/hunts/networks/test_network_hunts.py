@@ -216,7 +216,7 @@ def test_a_run_that_never_rests_is_warned_of_with_its_seed_and_trace():
     warning, unjudged = result.warnings
     assert unjudged.label == "never-judged:is_any"
     seed = re.search(r"may never stop: \d runs .* is_any .* seed (\d+) \(4 nodes", warning)[1]
-    assert result.warning_traces["unfinished_run"].length == confirmation.KEPT_CALM_STEPS
+    assert result.warning_traces["unfinished_run"].length == confirmation.KEPT_FINAL_STEPS
     assert hunt(model, nodes="4-6", seed=int(seed), examples=1, steps=300).unfinished_runs == 1
 
 

@@ -17,7 +17,7 @@ BUSY = frozenset({1})
 def steps_by_index(monkeypatch):
     """Let a run list the indices of the model's steps, of which all are before its calm phase."""
     monkeypatch.setattr(confirmation, "model_steps", lambda model, steps: steps)
-    monkeypatch.setattr(confirmation, "calm_start", lambda run: len(run.steps))
+    monkeypatch.setattr(confirmation, "fault_free_start", lambda run: len(run.steps))
 
 
 def run_of(*steps):
@@ -87,11 +87,11 @@ def test_a_longer_cycle_is_tried_after_an_unfair_one():
 
 
 def test_a_busy_run_without_a_cycle_is_only_suspected(monkeypatch):
-    monkeypatch.setattr(confirmation, "calm_start", lambda run: 1)
+    monkeypatch.setattr(confirmation, "fault_free_start", lambda run: 1)
     monkeypatch.setattr(confirmation, "cycle_keys", lambda layout: [tuple])
     model = digraph([move(0, 1), Edge(1, 2, 1), Edge(2, 3, 1)], fails_in(4, PropertyKind.RUN))
     failure = SimpleNamespace(property="p", is_suspected=True)
     verdict = confirmation.verdict_of(model, None, run_of(0, 1, 2), failure)
     assert verdict == Suspected(
-        verdict.why, 0, (0, 1, 2), calm_start=1, calm_steps=2, calm_seconds=0
+        verdict.why, 0, (0, 1, 2), fault_free_start=1, fault_free_steps=2, fault_free_seconds=0
     )

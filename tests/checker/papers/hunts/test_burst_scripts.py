@@ -53,9 +53,9 @@ def actions(driver):
         (Pattern(CROWD), {"home": None}, "attach " + "publish " * 3),
     ],
 )
-def test_the_moves_of_a_calm_burst_of_two(pattern, start, expected):
+def test_the_moves_of_a_race_free_burst_of_two(pattern, start, expected):
     driver = driver_of(**start)
-    driver.run_bursts(Burst(pattern, 2), is_calm=True)
+    driver.run_bursts(Burst(pattern, 2), is_race_free=True)
     assert actions(driver) == expected + ENDING
     assert (driver.network.enabled, driver.network.away, driver.network.failures) == ([], [], {})
 
@@ -63,7 +63,7 @@ def test_the_moves_of_a_calm_burst_of_two(pattern, start, expected):
 def test_a_run_of_bursts_ends_at_rest(monkeypatch):
     driver = driver_of()
     monkeypatch.setattr(driver, "burst", lambda _: driver.take(("detach", "s1", "")))
-    driver.run_bursts(None, is_calm=True)
+    driver.run_bursts(None, is_race_free=True)
     assert (actions(driver), driver.network.enabled) == ("detach attach", [])
 
 

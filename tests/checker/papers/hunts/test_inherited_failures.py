@@ -65,7 +65,7 @@ def test_a_run_goes_on_past_a_duplicate_of_the_base():
     assert finding.run.setup.waived == {"no-duplicate"}
 
 
-def test_a_calm_run_judges_the_property_that_the_base_has_violated():
+def test_a_race_free_run_judges_the_property_that_the_base_has_violated():
     assert [each.property for each in long_run("repeating").failures] == ["no-duplicate"]
 
 

@@ -103,8 +103,8 @@ def test_the_cells_of_a_measurement_equal_their_own_sweeps():
     alone = json.loads(sweep(f"{MEASURE} --brokers=5 --moves=4 --json=-", "own").stdout)["cells"]
     assert rows_of("own").items() <= grid.items()
     assert [cell for cell in cells if cell["workload"] == alone[0]["workload"]] == alone
-    calm = [cell for cell in cells if cell["workload"]["moves"] == "0" and not cell["loss"]]
-    flooded = [cell for cell in calm if cell["is_model"]]
+    fault_free = [cell for cell in cells if cell["workload"]["moves"] == "0" and not cell["loss"]]
+    flooded = [cell for cell in fault_free if cell["is_model"]]
     assert len(flooded) == 2
     for cell in flooded:  # each of five events crosses each link once, and nothing else is sent
         links = int(cell["workload"]["brokers"]) - 1 + 2

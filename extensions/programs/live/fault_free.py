@@ -1,8 +1,9 @@
 """Continue a run without faults or delays, to see whether its liveness properties become true.
 
 A random run says nothing about liveness: its timers fire early, and its messages may wait. So a
-calm phase follows, in which messages arrive in order and timers fire on time. A run with planned
-delays and faults is calm after the last of them, and continues here if a property is in doubt.
+fault-free phase follows, in which messages arrive in order and timers fire on time. A run with
+planned delays and faults is fault-free after the last of them, and continues here if a property is
+in doubt.
 
 A property has *settled* once it has stayed true for a while. `ending.py` says how long to wait.
 """
@@ -30,10 +31,10 @@ SETTLED_FACTOR = 3
 
 
 class OutOfTime(Exception):
-    """Ends a calm phase or the shrinking, because of the search's time limit."""
+    """Ends a fault-free phase or the shrinking, because of the search's time limit."""
 
 
-class CalmPhase:
+class FaultFreePhase:
     """Continues `run`, and watches whether the liveness `properties` settle."""
 
     def __init__(
@@ -144,22 +145,22 @@ def unmet(prop: Property, run: LiveRun) -> bool:
     return prop.kind is PropertyKind.TERMINATION
 
 
-class Calm(NamedTuple):
-    """The length of a calm phase in which a property has not settled."""
+class PhaseLength(NamedTuple):
+    """The length of a fault-free phase in which a property has not settled."""
 
     steps: int
     seconds: float
     awaited_seconds: float  # how long it would have to be to outlast the pending timers
 
     @classmethod
-    def of(cls, phase: CalmPhase) -> Calm:
+    def of(cls, phase: FaultFreePhase) -> PhaseLength:
         return cls(phase.length, phase.seconds, phase.awaited_seconds)
 
     @override
     def __str__(self) -> str:
         """Say why the property is suspected to fail, and whether a timer might still help."""
         text = (
-            f"it has not settled after a calm phase of {self.steps:,} steps and"
+            f"it has not settled after a fault-free phase of {self.steps:,} steps and"
             f" {self.seconds:,.1f} s without faults; no cycle was found, so it still might"
         )
         if self.seconds < self.awaited_seconds:
@@ -170,12 +171,12 @@ class Calm(NamedTuple):
         return text
 
 
-def longest_calm(phase: CalmPhase) -> int:
+def longest_phase(phase: FaultFreePhase) -> int:
     """Return the most steps that the phase may have, so that its nodes can still be restored."""
     return min(SETTLING.steps, MAX_RECORDED_INPUTS - MIN_STEPS - phase.start)
 
 
-def refuse_results(phase: CalmPhase, kind: type[ModelError]) -> None:
+def refuse_results(phase: FaultFreePhase, kind: type[ModelError]) -> None:
     """Evaluate the unsettled `eventually_always` properties, and let errors of type `kind` escape.
 
     The phase otherwise treats an exception as "not yet true", which would hide a mistake in a
@@ -191,15 +192,15 @@ def refuse_results(phase: CalmPhase, kind: type[ModelError]) -> None:
                 continue  # a property may raise in a transient state
 
 
-def lengthen(phase: CalmPhase) -> list[str]:
+def lengthen(phase: FaultFreePhase) -> list[str]:
     """Extend a phase until its properties settle, and return the names of those that never do.
 
     A phase of fewer than `SETTLING.least_steps` steps is too short to judge, and returns no names.
     """
-    phase.extend(min(SETTLING.least_steps, longest_calm(phase)))
+    phase.extend(min(SETTLING.least_steps, longest_phase(phase)))
     # A property that still raises ModelError this late has a mistake in it.
     refuse_results(phase, ModelError)
-    phase.extend(longest_calm(phase), SETTLING.seconds)
+    phase.extend(longest_phase(phase), SETTLING.seconds)
     # Extend the phase further: fast timers may have used up its steps before a slow timer has had
     # its effect.
     with suppress(OutOfTime):

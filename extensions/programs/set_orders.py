@@ -48,7 +48,8 @@ def ordered_sets(effects: Any) -> Iterator[None]:
     """Choose the orders of the sets that a program reads in the block, which is one step."""
     install()
     orders = StepOrders(effects)
-    orders.outer = listen(orders.hear if effects.definition.guards.explores_built_sets else None)
+    is_explored = effects.definition.guards.explores_built_sets
+    orders.outer = listen(orders.on_set_read if is_explored else None)
     try:
         yield
     finally:
@@ -65,7 +66,7 @@ class StepOrders:
         # By the addresses of a set and its members: the set, which stays alive, and its order.
         self.orders: dict[tuple[int, ...], tuple[Any, list[Any]]] = {}
 
-    def hear(self, source: Any, frame: FrameType, read: int) -> Iterator[Any] | None:
+    def on_set_read(self, source: Any, frame: FrameType, read: int) -> Iterator[Any] | None:
         """Return an iterator in the chosen order, or None for Python's. This is a `SetListener`."""
         is_in_step = CURRENT.value is self.effects  # an import is not
         if not is_in_step or not is_for_user(source, frame):

@@ -282,7 +282,7 @@ def call_handler(
     built: BuiltOrders | None = None,
 ) -> list[Outcome]:
     """Return the handler's outcomes. Raises HandlerError if it raises, ModelError on misuse."""
-    if built is None and CACHES:  # an unheard call would leave one order's result in a cache
+    if built is None and CACHES:  # an unobserved call would leave one order's result in a cache
         built = BuiltOrders(identity)
     try:
         if built is None:

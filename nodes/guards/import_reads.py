@@ -138,7 +138,7 @@ class Reader(ImportFlow):
         """Return every source that the functions use.
 
         One pass can miss some, since a value records only one source: `(PID, SECRET)` records that
-        of `PID`. The user may accept `PID` and must still hear of `SECRET`. So each further pass
+        of `PID`. The user may accept `PID` and must still learn of `SECRET`. So each further pass
         ignores the sources found so far, until no new source appears.
         """
         varying = {v: (v.content, v.order) for v in self.named if v.content or v.order}

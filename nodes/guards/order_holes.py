@@ -5,7 +5,7 @@ remain, and each has one plain rule:
 
 * `hash()` of a string differs between processes.
 * `type(x) is set` is false for the subclasses that the checker substitutes (`values/sets.py`).
-* Without the C extension, some reads cannot be reordered (`values/unheard_sets.py`).
+* Without the C extension, some reads cannot be reordered (`values/unobserved_sets.py`).
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from roamcheck.nodes.analysis.bytecode import is_for_display
 from roamcheck.nodes.analysis.origins import Origin, location, module_origin, origin_of
 from roamcheck.nodes.analysis.syntax_trees import Compiled
 from roamcheck.nodes.support.inspection import is_a
-from roamcheck.nodes.values.set_slots import UNHEARD_LINES
+from roamcheck.nodes.values.set_slots import UNOBSERVED_LINES
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 lazy from roamcheck.nodes.analysis.syntax_trees import parse_functions
 
@@ -36,7 +36,7 @@ EXACT_TYPE = (
     "a type is compared with set or frozenset at {}, but during a check the sets of nodes and"
     " messages are of a subclass; use isinstance"
 )
-UNHEARD = (
+UNOBSERVED = (
     "a set is read at {}, where only one of its orders is checked without roamcheck's C extension;"
     " install that"
 )
@@ -52,13 +52,14 @@ class OrderRules:
     def find(self, scan: Scan, executed: Container[int]) -> Iterator[CodedWarning]:
         """Yield a warning for each hole in the user's code, and in library code that has run."""
         for name in () if native.is_built() else set_subclasses(scan):  # they have their own slots
-            yield CodedWarning(Code.SET_ORDER, UNHEARD.format(f"each loop over a {name}"))
+            yield CodedWarning(Code.SET_ORDER, UNOBSERVED.format(f"each loop over a {name}"))
         for code, namespace in relevant_code(scan, executed):
             found = [(Code.UNSTABLE_HASH, HASH, self.hash_uses(code, namespace))]
             if self.has_views:
                 found.append((Code.SET_TYPE, EXACT_TYPE, type_tests(code, namespace)))
-            if UNHEARD_LINES and self.explores(namespace):
-                found.append((Code.SET_ORDER, UNHEARD, iter(sorted(UNHEARD_LINES.get(code, ())))))
+            if UNOBSERVED_LINES and self.explores(namespace):
+                missed = sorted(UNOBSERVED_LINES.get(code, ()))
+                found.append((Code.SET_ORDER, UNOBSERVED, iter(missed)))
             for kind, text, lines in found:
                 for line in dict.fromkeys(lines):
                     yield CodedWarning(kind, text.format(location(code, line)))
@@ -71,9 +72,9 @@ class OrderRules:
         return True
 
 
-def unheard_count() -> int:
-    """Return a number that grows whenever `UNHEARD_LINES` does."""
-    return sum(map(len, UNHEARD_LINES.values()))
+def unobserved_count() -> int:
+    """Return a number that grows whenever `UNOBSERVED_LINES` does."""
+    return sum(map(len, UNOBSERVED_LINES.values()))
 
 
 def relevant_code(scan: Scan, executed: Container[int]) -> list[Compiled]:

@@ -24,7 +24,7 @@ from roamcheck.nodes.analysis.usage import Read, Usage
 from roamcheck.nodes.errors import require_ctypes
 from roamcheck.nodes.support import observer
 from roamcheck.nodes.support.tracers import tracer_restored
-from roamcheck.nodes.values.set_slots import heard, listen, plain_iterator
+from roamcheck.nodes.values.set_slots import intercepted, listen, plain_iterator
 from roamcheck.nodes.values.sets import has_fixed_hash, usage_of
 lazy from roamcheck.nodes.analysis.operands import Operands, operand_count, operands_in
 
@@ -75,7 +75,8 @@ class Reads(observer.Watcher):
         added = {*MACHINE, *SORTERS, "hash"} - observer.C_NAMES
         observer.C_NAMES.update(added)
         try:
-            result: T = observer.watched(self, heard, self.hear if self.is_on else None, function)
+            listener = self.on_set_read if self.is_on else None
+            result: T = observer.watched(self, intercepted, listener, function)
             return result
         finally:
             observer.C_NAMES.difference_update(added)
@@ -110,9 +111,9 @@ class Reads(observer.Watcher):
         self.is_on = self.watches_calls
         if self.imports:
             self.is_on = origin_of(self.imports[-1].f_globals) is Origin.USER
-        listen(self.hear if self.is_on else None)
+        listen(self.on_set_read if self.is_on else None)
         if self.is_on:
-            observer.wake_all()
+            observer.switch_all_on()
 
     @override
     def on_c_call(self, frame: FrameType, function: Any, first: object) -> None:
@@ -160,7 +161,7 @@ class Reads(observer.Watcher):
     def on_draw(self, frame: FrameType, generator: Random) -> None:
         self.note(frame, "random.random")
 
-    def hear(self, source: Any, frame: FrameType, read: int) -> Iterator[Any] | None:
+    def on_set_read(self, source: Any, frame: FrameType, read: int) -> Iterator[Any] | None:
         """Record a read of a set whose order may matter. This is a `SetListener`."""
         if top_level(str(frame.f_globals.get("__name__"))) in DEFINERS:
             return None
@@ -242,7 +243,7 @@ def prepare_to_watch() -> None:
     observer.require_tools()
     install_audit_hook()  # before our own use of ctypes can be taken for the host's
     # The first `listen` may import ctypes, and the watcher listens again at each import.
-    heard(None, bool)
+    intercepted(None, bool)
 
 
 def watched_import[T](load: Callable[[], T]) -> T:

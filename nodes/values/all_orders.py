@@ -44,7 +44,7 @@ class Orders[T](NamedTuple):
 def try_orders[T](
     call: Callable[[], T],
     is_broadcast: Callable[[list[T]], bool] | None = None,
-    built: Built = Built.UNHEARD,
+    built: Built = Built.UNOBSERVED,
 ) -> Orders[T]:
     """Return the results of `call` under all set orders, or a sample if there are over MAX_ORDERS.
 
@@ -104,7 +104,7 @@ def plain_result[T](
 def single_result[T](where: str, call: Callable[[], T], key: Callable[[T], Hashable]) -> T:
     """Return the result of `call`. Raises ModelError if `key(result)` depends on a set's order."""
     results = try_orders(
-        call, built=Built.NUMBERS if explores_built_sets() else Built.UNHEARD
+        call, built=Built.NUMBERS if explores_built_sets() else Built.UNOBSERVED
     ).results
     if results[1:] and len({*map(key, results)}) > 1:
         raise order_error(where, "but must have a single result")

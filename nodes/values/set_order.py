@@ -30,7 +30,7 @@ from .identity import (
     is_standard,
     node_identity,
 )
-from .set_slots import heard
+from .set_slots import intercepted
 from .sets import CHOICE_SETS, ORDERS, PLAIN_SETS, SetOrders, has_fixed_hash, may_recur, place_of
 
 MAX_ORDERS = 120  # all orders of five members
@@ -43,7 +43,7 @@ SORT_OR_LIST = "iterate over sorted(...) if the members can be compared, or else
 class Built(IntEnum):
     """What a `Schedule` does with built sets. Each value includes the earlier ones."""
 
-    UNHEARD = auto()  # a handler's built sets have their own listener
+    UNOBSERVED = auto()  # a handler's built sets have their own listener
     NOTED = auto()  # they keep Python's order, and their reads are recorded
     ORDERED = auto()  # they are ordered as views are, unless their members are numbers
     NUMBERS = auto()  # those are ordered too
@@ -65,7 +65,7 @@ class Schedule(SetOrders):
         is_reversed: bool = False,
         separates_equal: bool = False,
         is_property: bool = False,
-        built: Built = Built.UNHEARD,
+        built: Built = Built.UNOBSERVED,
     ) -> None:
         super().__init__()
         self.choices = choices
@@ -86,9 +86,9 @@ class Schedule(SetOrders):
         """Return `call(*arguments)`, during which sets iterate as this schedule says."""
         token = ORDERS.set(self)
         try:
-            if self.built is Built.UNHEARD:
+            if self.built is Built.UNOBSERVED:
                 return call(*arguments)
-            return heard(self.hear, call, *arguments)
+            return intercepted(self.on_set_read, call, *arguments)
         finally:
             ORDERS.reset(token)
 

@@ -3,10 +3,10 @@
 Python has no hook for this. So `native/set_reads.h` wraps the C functions that read a set: the one
 behind every loop, and `list`, `sorted`, `extend`, `+=`, `pop`, `fromkeys`, `repr` and
 `pickle.dumps`, also for subclasses. Only `[*s]` has no function to wrap. The observer reports that
-instruction, and its operand is replaced by an iterator. Begin at `heard`.
+instruction, and its operand is replaced by an iterator. Begin at `intercepted`.
 
 Without the C extension, only `[*s]` and the loops over built-in sets are observed, and
-`unheard_sets.py` doubts the other reads.
+`unobserved_sets.py` doubts the other reads.
 """
 
 from __future__ import annotations
@@ -47,13 +47,13 @@ ITER_WORD = 25  # the index of `tp_iter` in a type object, in words after the ob
 UNKNOWN_LAYOUT = "roamcheck cannot observe the order of sets in this build of Python"
 # The `functools.cache` functions under test, by the address of their code.
 CACHES = WeakValueDictionary[int, Any]()
-# By function, the lines at which `unheard_sets.py` has seen a read that no listener could hear.
-UNHEARD_LINES = WeakKeyDictionary[CodeType, set[int]]()
+# By function, the lines at which `unobserved_sets.py` has seen a read that no listener could get.
+UNOBSERVED_LINES = WeakKeyDictionary[CodeType, set[int]]()
 OUTDATED: list[Any] = []  # see `outdate_caches`
 
 
-def heard[T](listener: SetListener | None, function: Callable[..., T], *arguments: Any) -> T:
-    """Return `function(*arguments)`, during which `listener` hears this thread's reads of sets."""
+def intercepted[T](listener: SetListener | None, function: Callable[..., T], *arguments: Any) -> T:
+    """Return `function(*arguments)`, during which `listener` gets this thread's reads of sets."""
     install()
     outer = listen(listener)
     try:
@@ -65,12 +65,12 @@ def heard[T](listener: SetListener | None, function: Callable[..., T], *argument
 
 
 def outdate_caches(frame: FrameType | None) -> None:
-    """Have `heard` empty the cache of each function that is running, from `frame` outwards.
+    """Have `intercepted` empty the cache of each function that is running, from `frame` outwards.
 
     Each real process has its own cache. So the result of one order must answer neither the rerun in
     another order, nor another node.
     """
-    while CACHES and frame is not None and frame.f_code is not heard.__code__:
+    while CACHES and frame is not None and frame.f_code is not intercepted.__code__:
         if (function := CACHES.get(id(frame.f_code))) is not None:
             OUTDATED.append(function)
         frame = frame.f_back
@@ -78,14 +78,14 @@ def outdate_caches(frame: FrameType | None) -> None:
 
 def chosen_order(members: Any, frame: FrameType, read: Read) -> Iterator[Any] | None:
     """Return the order that this thread's listener, if any, chooses for a set."""
-    if len(members) < 2 or (hear := listener()) is None:
+    if len(members) < 2 or (choose := listener()) is None:
         return None
     listen(None)  # the listener may read sets itself
     try:
-        order: Iterator[Any] | None = untraced(hear, members, frame, read)
+        order: Iterator[Any] | None = untraced(choose, members, frame, read)
         return order
     finally:
-        listen(hear)
+        listen(choose)
 
 
 @cache
@@ -101,8 +101,8 @@ def install() -> None:
     observer.stand_by(plan_unpacking)
 
 
-def require_heard() -> None:
-    """Raise UsageError if `[*s]` may have gone unheard, since another tool has taken our events."""
+def require_observed() -> None:
+    """Raise UsageError if `[*s]` may have been missed, since another tool has taken our events."""
     if install.cache_info().currsize and not observer.is_intact():
         raise UsageError(observer.EVENTS_LOST)
 
@@ -182,7 +182,7 @@ def iteration_slots() -> list[tuple[ctypes.c_void_p, int, int]]:
 
 
 def listen_to_loops(new: SetListener | None) -> SetListener | None:
-    """Make `new` hear this thread's loops over sets. Return the previous listener."""
+    """Report this thread's loops over sets to `new`. Return the previous listener."""
     (LISTENING.discard if new is None else LISTENING.add)(get_ident())
     for slot, original, diverted in iteration_slots():
         slot.value = diverted if LISTENING else original
@@ -197,7 +197,7 @@ def slotless_iterator(members: Any) -> Iterator[Any]:
 
 listen: Callable[[SetListener | None], SetListener | None] = listen_to_loops
 listener: Callable[[], SetListener | None] = partial(getattr, LISTENER, "value")
-plain_iterator: Callable[[Any], Iterator[Any]] = slotless_iterator  # unheard, in Python's order
+plain_iterator: Callable[[Any], Iterator[Any]] = slotless_iterator  # bypasses the listener
 
 if native.is_built():
     from roamcheck.native import extension

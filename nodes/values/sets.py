@@ -10,7 +10,7 @@ code is called once per order (`all_orders.py`).
 
 Any other set is *built*: a global, a subclass's instance, or one that the running code has made.
 `set_slots.py` observes its reads. In a handler, `calls/built_sets.py` then tries its orders.
-In other code, `SetOrders.hear` treats it as a view.
+In other code, `SetOrders.on_set_read` treats it as a view.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from roamcheck.nodes.support.per_thread import PerThread
 lazy from roamcheck.nodes.analysis import set_usage
 
 from .identity import encoders, identity
-from .set_slots import chosen_order, heard, outdate_caches, plain_iterator
+from .set_slots import chosen_order, intercepted, outdate_caches, plain_iterator
 
 # The largest set that a `Node`'s handler tries in every order. A larger set is tried only in each
 # rotation and in reverse.
@@ -72,7 +72,7 @@ class SetOrders(ABC):
     def on_derived(self, result: Any, source: Any) -> None:  # noqa: B027  # optional
         """Record that the set `result` was computed from the set `source`."""
 
-    def hear(self, source: Any, frame: FrameType, read: int) -> Iterator[Any] | None:
+    def on_set_read(self, source: Any, frame: FrameType, read: int) -> Iterator[Any] | None:
         """Order a built set as a view is ordered. This is a `SetListener`."""
         if not works_for_model(frame):
             return None
@@ -221,9 +221,9 @@ class ReadCounter:
 
     def run[T](self, function: Callable[..., T], *arguments: Any) -> T:
         self.members = 0
-        return heard(self.hear, function, *arguments)
+        return intercepted(self.on_set_read, function, *arguments)
 
-    def hear(self, source: Any, frame: FrameType, read: int) -> None:
+    def on_set_read(self, source: Any, frame: FrameType, read: int) -> None:
         if works_for_model(frame):
             self.members += len(source)
             outdate_caches(frame)

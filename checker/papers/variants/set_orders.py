@@ -35,7 +35,7 @@ RETURNED = PerThread[object]()  # the latest set that a function of the user's h
 class SortedOrders(Schedule):
     """Orders the sets that a variant's call reads. Without choices, the order is sorted."""
 
-    def hear(self, source: Any, frame: FrameType, read: int) -> Iterator[Any] | None:
+    def on_set_read(self, source: Any, frame: FrameType, read: int) -> Iterator[Any] | None:
         if not (is_from_user(source, frame) if is_bundled(frame) else works_for_model(frame)):
             return None
         members = [*plain_iterator(source)]

@@ -33,7 +33,7 @@ from roamcheck.nodes.objects.freezing import freeze
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.sends import FIFO
 from roamcheck.nodes.values.identity import identity
-from roamcheck.nodes.values.set_slots import heard
+from roamcheck.nodes.values.set_slots import intercepted
 from roamcheck.nodes.values.sets import MAX_PERMUTED
 
 SHUFFLES = 8  # of a large set, in one test of the orders that runs never draw
@@ -95,20 +95,21 @@ class CallWatch:
         self.probed_order: int | None = None  # for `ProbedOrders`, during the call under test
 
     def __call__(self, effects: LiveCall, run: Callable[[], Any], call: HandlerCall) -> Any:
-        hear = partial(self.hear, effects)
+        listener = partial(self.on_set_read, effects)
+        refuse = partial(self.guards.refuse, call)
         try:
             if (stubs := effects.definition.stubs).patches:
                 with stubs:  # under the hook, since a stub may itself draw a number
-                    return heard(hear, self.guards.run, run, partial(self.guards.refuse, call))
+                    return intercepted(listener, self.guards.run, run, refuse)
             if self.is_hooked:
-                return heard(hear, self.guards.run, run, partial(self.guards.refuse, call))
-            return heard(hear, run)
+                return intercepted(listener, self.guards.run, run, refuse)
+            return intercepted(listener, run)
         finally:
             if (orders := effects.set_orders) is not None:
                 effects.set_orders = None  # it refers back to `effects`
                 self.review(orders, call)
 
-    def hear(
+    def on_set_read(
         self, effects: LiveCall, source: Any, frame: FrameType, read: int
     ) -> Iterator[Any] | None:
         if effects.set_orders is None:  # most calls read no set
@@ -117,7 +118,7 @@ class CallWatch:
                 DrawnOrders(effects) if number is None else ProbedOrders(effects, number)
             )
         orders: DrawnOrders = effects.set_orders
-        return orders.hear(source, frame, read)
+        return orders.on_set_read(source, frame, read)
 
     def review(self, orders: DrawnOrders, call: HandlerCall) -> None:
         """Raise NeedsGuards if a call's orders could not be drawn, and test its large sets."""

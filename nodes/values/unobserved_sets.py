@@ -1,4 +1,4 @@
-"""Without the C extension, record the reads of a set's order that no listener can hear.
+"""Without the C extension, record the reads of a set's order that cannot be intercepted.
 
 The rule is plain: a built set must not be an operand of `+=`, of formatting, or of `READERS`.
 `guards/order_holes.py` makes a doubt of each line that breaks it.
@@ -18,7 +18,7 @@ from roamcheck.nodes.analysis.origins import origin_of
 from roamcheck.nodes.analysis.usage import Read, Usage
 from roamcheck.nodes.support.observer import FrameCallback, stand_by
 
-from .set_slots import UNHEARD_LINES, heard, listener, plain_iterator
+from .set_slots import UNOBSERVED_LINES, intercepted, listener, plain_iterator
 from .sets import CHOICE_SETS, has_one_order, usage_of, works_for_model
 
 SHOWING = {"repr", "str", "ascii", "format", "dumps"}  # these also read the sets inside a value
@@ -29,18 +29,18 @@ CONTAINERS = (tuple, list, dict, frozendict)
 
 @cache
 def install() -> None:
-    stand_by(plan_unheard_reads)
+    stand_by(plan_unobserved_reads)
 
 
-def plan_unheard_reads(code: CodeType) -> dict[int, FrameCallback]:
+def plan_unobserved_reads(code: CodeType) -> dict[int, FrameCallback]:
     """Return a callback for each instruction that may read a set's table directly."""
     opnames = FORMATS if READERS.isdisjoint(code.co_names) else FORMATS | CALLS
     steps = get_instructions(code)
     offsets = [s.offset for s in steps if s.opname in opnames or s.argrepr in ("+=", "%")]
-    return dict.fromkeys(offsets, partial(note_unheard_read, {}))
+    return dict.fromkeys(offsets, partial(note_unobserved_read, {}))
 
 
-def note_unheard_read(sites: dict[int, Operands], frame: FrameType) -> None:
+def note_unobserved_read(sites: dict[int, Operands], frame: FrameType) -> None:
     if listener() is None or not works_for_model(frame):
         return
     if not sites:
@@ -48,10 +48,10 @@ def note_unheard_read(sites: dict[int, Operands], frame: FrameType) -> None:
     step = sites[frame.f_lasti].instruction
     count = 2 if step.opname == "FORMAT_WITH_SPEC" else operand_count(step)
     operands = sites[frame.f_lasti].read(frame, count)
-    if heard(None, reads_order, frame, step.opname in CALLS, operands):
+    if intercepted(None, reads_order, frame, step.opname in CALLS, operands):
         while not origin_of(frame.f_globals).is_checked and frame.f_back:
             frame = frame.f_back
-        UNHEARD_LINES.setdefault(frame.f_code, set()).add(frame.f_lineno)
+        UNOBSERVED_LINES.setdefault(frame.f_code, set()).add(frame.f_lineno)
 
 
 def reads_order(frame: FrameType, is_call: bool, operands: list[Any]) -> bool:

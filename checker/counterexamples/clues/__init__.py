@@ -1,4 +1,8 @@
-"""Explain a counterexample with a few *clues*, each of which names a step and a source line.
+"""Fault localization: explain a counterexample with a few *clues*, each a step and a source line.
+
+As in dynamic slicing, the clues follow dependences backwards from the data that the property read.
+But they are a few chosen statements, and not a whole slice. Counterfactual runs show which lost
+messages are causes of the violation.
 
 `finder.py` chooses the clues. They come from the values in the trace (`values.py`), and from
 running its steps again (`recording.py`):
@@ -11,6 +15,5 @@ running its steps again (`recording.py`):
 
 No verdict depends on a clue, and a check that passes never imports this package.
 
-A *test* is the condition of an `if` or `while`. A *path* names a place within a node, such as
-`.routes['a']`.
+An access path, such as `.routes['a']`, names a place within a node.
 """

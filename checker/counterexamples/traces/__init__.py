@@ -1,7 +1,8 @@
 """Confirm, explain and store traces: executions of a model, such as counterexamples.
 
-`violations.py` confirms that a trace violates its property. A trace file stores each step's label
-and a hash of each state, so a replay detects any change in behaviour.
+This is deterministic replay, as of a trail file in SPIN. But a trace file stores a hash of each
+state besides each step's label, so a replay detects any change in behaviour. `violations.py`
+confirms that a trace violates its property.
 
 A *lasso* is a trace whose steps from index `loop` on repeat forever. A message's *fate* is what
 became of it, such as delivered or lost. A *widened* model rounds its durations to a coarse tick, a

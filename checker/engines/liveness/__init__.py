@@ -1,4 +1,8 @@
-"""Check liveness properties ("eventually ...") on the state graph, for every model and engine.
+"""Check liveness properties ("eventually ...") by fair cycle detection, for every model and engine.
+
+SPIN translates an LTL formula to a Büchi automaton, and runs a nested depth-first search on the
+product. Here there are only a few kinds of property, so each is checked on the state graph itself.
+Fairness is part of the algorithm, as in Emerson and Lei's, and not part of a formula.
 
 Only fair executions count, and `fairness.py` defines those. A liveness property is violated by an
 execution that ends, or that stays forever in a fair strongly connected component (SCC), without

@@ -1,9 +1,9 @@
-"""Explore only one of the states that differ just by a renaming of interchangeable nodes.
+"""Symmetry reduction: explore one of the states that differ only by a renaming of nodes.
 
-This is symmetry reduction. A renamed value is an *image*. The set of all renamings of a state or an
-input is its *orbit*. Every renaming is a sequence of swaps of adjacent names (`renaming.py`). The
-reduction is sound if a renamed state behaves like the original and has the same properties. That is
-verified, not assumed:
+A renamed value is an *image*. The set of all renamings of a state or an input is its *orbit*. Every
+renaming is a sequence of swaps of adjacent names (`renaming.py`). The reduction is sound if a
+renamed state behaves like the original and has the same properties. Murphi ensures that with a
+type, the scalarset (Ip and Dill). Python has no such type, so here it is tested during the search:
 
 * `structure.py` checks that each swap preserves the initial nodes, links, moves and budgets.
 * `handlers.py` and `predicates.py` run user code on the whole orbit of each new input. A swapped

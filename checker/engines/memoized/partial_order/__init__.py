@@ -1,10 +1,12 @@
-"""Skip redundant orders of independent steps (partial-order reduction) in a user's network.
+"""Partial-order reduction by Valmari's stubborn sets, with conflicts that are observed at run time.
 
 In each state, the reduced search explores only a *stubborn set* of steps and postpones the others.
-That requires knowing which steps conflict. But a network declares that every node may send on every
-link, so nearly all steps seem to conflict. This package instead keeps a *record* of the slots that
-each step has been seen to access (`accesses.py`). It builds stubborn sets from that record
-(`stubborn.py`).
+That requires knowing which steps conflict, which is usually read from the model's text. But a
+user's network declares that every node may send on every link, so nearly all steps seem to
+conflict. This package instead records which slots each step has been seen to access, and in which
+mode, such as READ or APPEND (`accesses.py`). It builds stubborn sets from that record
+(`stubborn.py`). Unlike dynamic partial-order reduction (DPOR), it does not backtrack: if the record
+grows, the search is repeated.
 
 **Soundness.** The record could be self-fulfilling: the search might skip the only order in which a
 channel is used, because it assumes that the channel is unused. Four rules prevent that.
@@ -40,6 +42,4 @@ the start, so it covers no depth. `attempt.py` then leaves the verdict to the un
 
 The argument does not cover liveness, state constraints or step constraints; see `is_reducible` in
 `checker/engines/__init__.py`.
-
-An *access* is a slot and a mode, such as READ or APPEND.
 """

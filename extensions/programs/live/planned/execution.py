@@ -524,14 +524,14 @@ class Execution:
         self.disturb()
 
     def disturb(self) -> None:
-        """Restart the counts that decide when the run ends, after a deviation or a scheduled point."""
+        """Restart the counts that end the run, after a deviation or a scheduled fault point."""
         self.routine = Routine(self.schedule, self.plan.habits, self.bound, self.scheduled_point)
         self.goals.restart()
 
     # ---- scheduled fault points ------------------------------------------------------------------
 
     def look_ahead(self, end: End) -> None:
-        """Offer scheduled fault points, and add the code limits that none can reach to `unreached`."""
+        """Offer scheduled fault points. Add the code limits that none reaches to `unreached`."""
         if end is not End.REST:
             limits = unreached_limits(self.routine, self.plan, self.schedule.now)
             self.unreached.update(limit.place for limit in limits)

@@ -42,7 +42,7 @@ class Change(NamedTuple):
 
 
 class FaultPointPlanner:
-    """Records when a run tries deviations, and schedules fault points for changes at other times."""
+    """Records when a run tries deviations, and schedules fault points for untried changes."""
 
     def __init__(self, plan: Plan, schedule: Schedule) -> None:
         self.plan = plan

@@ -16,7 +16,7 @@ from typing import Any, NoReturn
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.support.storage.filenames import TraceFiles
-from roamcheck.model.classes.calls import NodeDefinition, TapedCall
+from roamcheck.model.classes.calls import ChoiceCall, NodeDefinition
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.classes.table import Derivation, LocalState, LocalStateTable, Ran
 from roamcheck.model.compiler.durations import timer_duration
@@ -111,13 +111,13 @@ class PlaybackTable(LocalStateTable):
         definition: NodeDefinition,
         derivation: Derivation,
         is_guarded: bool,
-        runner: type[TapedCall] = TapedCall,
+        runner: type[ChoiceCall] = ChoiceCall,
     ) -> Ran:
         self.playback = Playback(self.readings[definition.name], definition, derivation.previous)
         with self.playback:
             return super().run(definition, derivation, is_guarded, runner)
 
-    def state_after(self, effects: TapedCall, way: Derivation, frozen: Frozen) -> LocalState:
+    def state_after(self, effects: ChoiceCall, way: Derivation, frozen: Frozen) -> LocalState:
         timers = tuple(sorted(effects.timers.items()))
         taken = self.playback.taken
         hidden = str(taken), str(taken)

@@ -30,10 +30,10 @@ from typing import Any, NamedTuple, cast, override
 
 from roamcheck.model.classes import table
 from roamcheck.model.classes.calls import (
+    ChoiceCall,
+    Choices,
     NodeDefinition,
     NodeFailure,
-    Tape,
-    TapedCall,
     Timers,
     place_of,
 )
@@ -181,8 +181,8 @@ class RerunState(LocalState):
         """
 
 
-class ProgramCall(TapedCall):
-    overlap_choices: tuple[int, ...] = ()  # the tape positions of the choices whether to pause
+class ProgramCall(ChoiceCall):
+    overlap_choices: tuple[int, ...] = ()  # the positions of the choices whether to pause
 
     @override
     def pick_overlap(self) -> int:
@@ -214,11 +214,11 @@ class ProgramTable(table.LocalStateTable):
         """Return a call's outcomes, except those in which a busy loop pauses for another input.
 
         `key` identifies the call in the state's memo, `reactions`. The inherited `handle` tries all
-        tapes that fit `effects.widths`, the number of options at each choice.
+        choice sequences that fit `effects.widths`, the number of options at each choice.
         """
 
-        def run_tape(*arguments: Any) -> Ran:
-            """Run one tape as usual, and then hide that it could have paused."""
+        def run_sequence(*arguments: Any) -> Ran:
+            """Run one choice sequence as usual, and then hide that it could have paused."""
             effects, result = self.run_twice(*arguments)
             for position in cast(ProgramCall, effects).overlap_choices:
                 effects.widths[position] = 1  # which leaves no other option to try
@@ -228,7 +228,7 @@ class ProgramTable(table.LocalStateTable):
             return self.react(state, call)
         key = f"{key} without overlaps"
         if key not in state.reactions:
-            state.reactions[key] = self.handle(state, call, run_tape)
+            state.reactions[key] = self.handle(state, call, run_sequence)
         return state.reactions[key]
 
     @override
@@ -237,11 +237,11 @@ class ProgramTable(table.LocalStateTable):
         definition: NodeDefinition,
         state: LocalState | None,
         call: HandlerCall,
-        tape: Tape,
+        choices: Choices,
     ) -> Ran:
         if state is not None and self.before_step is not None:
             self.before_step(state)
-        return super().run_twice(definition, state, call, tape)
+        return super().run_twice(definition, state, call, choices)
 
     @override
     def run(
@@ -249,7 +249,7 @@ class ProgramTable(table.LocalStateTable):
         definition: NodeDefinition,
         derivation: Derivation,
         is_guarded: bool,
-        runner: type[TapedCall] = ProgramCall,
+        runner: type[ChoiceCall] = ProgramCall,
         is_warm: bool = False,
     ) -> Ran:
         """Restore a node, run one step, and keep the resulting program as a spare.
@@ -313,7 +313,7 @@ class ProgramTable(table.LocalStateTable):
         if may_mix and isinstance(way.previous, RerunState):
             state.entries.setdefault(way.previous, way)
 
-    def stop_mixing_if_due(self, effects: TapedCall) -> bool:
+    def stop_mixing_if_due(self, effects: ChoiceCall) -> bool:
         """Stop mixing a node's histories if this step has used data that its form omits.
 
         Return True if this call stops the mixing, and some histories were mixed already.
@@ -347,7 +347,7 @@ class ProgramTable(table.LocalStateTable):
             super().offer_for_trial(definition, way, result)
 
     @override
-    def state_after(self, effects: TapedCall, way: Derivation, frozen: Frozen) -> LocalState:
+    def state_after(self, effects: ChoiceCall, way: Derivation, frozen: Frozen) -> LocalState:
         """Return the interned `LocalState` in which a step has left its node."""
         definition = effects.definition
         if not is_program_class(definition.kind):
@@ -471,12 +471,12 @@ def history_digest(way: Derivation, unordered: bool = False) -> str:
     start = before and (before.unordered_digest if unordered else before.digest)
     arguments = canonical(way.call.arguments)
     event = way.call.event if way.call.cut is None else f"cut {way.call.event}"
-    return digest((start, event, arguments, way.call.connection, *without_final_zeros(way.tape)))
+    return digest((start, event, arguments, way.call.connection, *without_final_zeros(way.choices)))
 
 
-def without_final_zeros(tape: Sequence[int]) -> tuple[int, ...]:
-    """Return a tape without its final zeros, since a missing choice takes option 0 anyway."""
-    picks = [*tape]
+def without_final_zeros(choices: Sequence[int]) -> tuple[int, ...]:
+    """Return the choices without final zeros, since a missing choice takes option 0 anyway."""
+    picks = [*choices]
     while picks and not picks[-1]:
         picks.pop()
     return tuple(picks)

@@ -10,9 +10,9 @@ results are reused.
 
 Outside a search, each node is one ordinary object: see `live.py`, `savepoint.py` and `running.py`.
 
-A *tape* lists the option to take at each of a handler's choices. The *guards* check that a handler
-is pure: it must not use clocks or I/O, or change globals. A *live* node is one ordinary object that
-its handlers change in place.
+A choice sequence lists the option to take at each of a handler's choices. The *guards* check that a
+handler is pure: it must not use clocks or I/O, or change globals. A *live* node is one ordinary
+object that its handlers change in place.
 
 A *snapshot* is the immutable value that stands for a node in a state of the search. It merges node
 states that differ only in the order of dict keys, such as `{a: 1, b: 2}` and `{b: 2, a: 1}`. In

@@ -1,7 +1,7 @@
 """Find every outcome of a nondeterministic handler, by rerunning it with each possible choice.
 
-A choice is a call of `choose`, or the order of iteration over a set. `calls.py` runs one tape. Most
-handlers make no choice.
+A choice is a call of `choose`, or the order of iteration over a set. `calls.py` runs one choice
+sequence. Most handlers make no choice.
 """
 
 from __future__ import annotations
@@ -13,20 +13,20 @@ from roamcheck.nodes.errors import ModelError
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.values.set_order import SORT_OR_LIST, order_error
 
-from .calls import MAX_CHOICES, MAX_RUNS, Tape, TapedCall
+from .calls import MAX_CHOICES, MAX_RUNS, ChoiceCall, Choices
 
 SAMPLED_RUNS = 50  # of the set orders in one call, in a hunt
 
 
 def all_choices[T](
     call: HandlerCall,
-    run: Callable[[Tape], tuple[TapedCall, T]],
-    first: tuple[TapedCall, T],
+    run: Callable[[Choices], tuple[ChoiceCall, T]],
+    first: tuple[ChoiceCall, T],
     sampled: set[str],
 ) -> Sequence[T]:
     """Run a handler once for each sequence of its choices, and return all the results.
 
-    `run(tape)` runs the handler with the given options for its first choices. It returns the
+    `run(choices)` runs the handler with the given options for its first choices. It returns the
     finished call, which knows the untried options, and a result. The result is None if the handler
     deferred its event by returning LATER. `first` is the value of `run(())`.
 
@@ -34,25 +34,25 @@ def all_choices[T](
     `sampled`. Raises ModelError if other choices need too many, or if the order of a set decides
     whether the handler must defer.
     """
-    tapes: list[Tape] = [()]
+    sequences: list[Choices] = [()]
     results = []
     runs: list[ChoicePath] = []
     most_orders = SAMPLED_RUNS if first[0].definition.guards.samples_set_orders else MAX_RUNS
-    for tape in tapes:  # the list grows during the loop
-        finished, result = run(tape) if tape else first
+    for choices in sequences:  # the list grows during the loop
+        finished, result = run(choices) if choices else first
         results.append(result)
-        picks = tape + (0,) * (len(finished.widths) - len(tape))
+        picks = choices + (0,) * (len(finished.widths) - len(choices))
         runs.append(ChoicePath(picks, finished.order_choices, defers=result is None))
-        tapes += finished.alternatives()
-        if len(tapes) > most_orders and all(len(r.order_choices) == len(r.picks) for r in runs):
+        sequences += finished.alternatives()
+        if len(sequences) > most_orders and all(len(r.order_choices) == len(r.picks) for r in runs):
             sampled.update(place for place, _, _ in finished.loops)
             # Each loop takes its k-th remaining member, so that every member comes first once.
-            tapes = [(k,) * MAX_CHOICES for k in range(1, max(finished.widths))]
-            results += [run(tape)[1] for tape in tapes]
+            sequences = [(k,) * MAX_CHOICES for k in range(1, max(finished.widths))]
+            results += [run(choices)[1] for choices in sequences]
             if None in results and any(result is not None for result in results):
                 raise order_error(call, "which decides whether it returns LATER")
             return results
-        if len(tapes) > MAX_RUNS:
+        if len(sequences) > MAX_RUNS:
             raise ModelError(
                 f"{call} has more than {MAX_RUNS:,} combinations of choices and set orders; choose"
                 f" among fewer options, and {SORT_OR_LIST}"
@@ -67,7 +67,7 @@ def all_choices[T](
 class ChoicePath(NamedTuple):
     """The choices that one run of a handler made."""
 
-    picks: Tape
+    picks: Choices
     order_choices: set[int]  # the positions in `picks` that chose a set order
     defers: bool  # whether the run returned LATER
 

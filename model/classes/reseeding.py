@@ -18,7 +18,7 @@ from roamcheck.nodes.learned import DRAW_SEED, ENDLESS_TIME, Learned, RebuildWit
 from roamcheck.nodes.objects.freezing import Frozen
 from roamcheck.nodes.outcomes import HandlerCall
 
-from .calls import NodeDefinition, TapedCall
+from .calls import ChoiceCall, NodeDefinition
 from .lowering import ClassNodes
 from .table import Derivation, LocalState, LocalStateTable, Ran, call_key
 
@@ -93,7 +93,7 @@ class ReseededTable(LocalStateTable):
         return super().run_query(state, *arguments, **options)
 
     @override
-    def state_after(self, effects: TapedCall, way: Derivation, frozen: Frozen) -> LocalState:
+    def state_after(self, effects: ChoiceCall, way: Derivation, frozen: Frozen) -> LocalState:
         state = super().state_after(effects, way, frozen)
         state.__class__ = SeededState
         return state

@@ -16,7 +16,7 @@ from roamcheck.nodes.calls.built_sets import BuiltOrders
 from roamcheck.nodes.calls.reordering import in_built_orders
 from roamcheck.nodes.outcomes import HandlerCall
 
-from .calls import NodeDefinition, NodeFailure, Tape, TapedCall, member_order, with_orders
+from .calls import ChoiceCall, Choices, NodeDefinition, NodeFailure, member_order, with_orders
 from .table import Derivation, LocalState, LocalStateTable, Ran, Result, may_have_range, result_key
 
 MAX_STARTS = 256  # of a network; each multiplies its states
@@ -33,11 +33,11 @@ def node_starts(table: LocalStateTable, definition: NodeDefinition) -> Starts:
     """Run a constructor in every order of its sets. Its exceptions propagate."""
     call = HandlerCall(definition.name, "__init__")
     places: set[str] = set()
-    drawing: list[TapedCall] = []
+    drawing: list[ChoiceCall] = []
 
     def construct(built: BuiltOrders) -> Sequence[Result]:
-        def run(tape: Tape) -> Ran:
-            way = Derivation(None, call, with_orders(tape, built))
+        def run(choices: Choices) -> Ran:
+            way = Derivation(None, call, with_orders(choices, built))
             effects, result = table.run(definition, way, is_guarded=False)
             places.update(place for place, _, _ in effects.loops)
             table.note_large_sets(effects)

@@ -2,7 +2,7 @@
 
 The checker explores each iteration order of a set, so the handler may have several outcomes. But a
 step of the model calls it in the middle of changing links, and cannot branch there. So the whole
-step is repeated for each *tape*: a tuple that says which outcome to take at each of these calls.
+step is repeated for each choice sequence, which says which outcome to take at each of these calls.
 """
 
 from __future__ import annotations
@@ -11,13 +11,14 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from roamcheck.nodes.values.set_order import order_error
+lazy from roamcheck.nodes.calls.built_sets import untried_sequences
 
-MAX_TAPES = 5_000  # per step
+MAX_SEQUENCES = 5_000  # per step
 
 
 class LinkOrders:
     def __init__(self) -> None:
-        self.tape: tuple[int, ...] = ()  # calls beyond the tape's end take their first outcome
+        self.prefix: tuple[int, ...] = ()  # calls beyond its end take their first outcome
         self.widths: list[int] | None = None  # the number of outcomes of each call, during `run`
 
     def pick(self, count: int) -> int:
@@ -26,25 +27,25 @@ class LinkOrders:
             return 0
         position = len(self.widths)
         self.widths.append(count)
-        return self.tape[position] if position < len(self.tape) else 0
+        return self.prefix[position] if position < len(self.prefix) else 0
 
     def run[T](self, step: Callable[..., Iterable[T]], *arguments: Any) -> list[tuple[T, ...]]:
-        """Return the results of `step(*arguments)` under each tape. Raises ModelError."""
-        outer = self.tape, self.widths
-        tapes: list[tuple[int, ...]] = [()]
+        """Return the results of `step(*arguments)` for each choice sequence. Raises ModelError."""
+        outer = self.prefix, self.widths
+        sequences: list[tuple[int, ...]] = [()]
         results = []
         try:
-            for tape in tapes:  # the list grows during the loop
+            for prefix in sequences:  # the list grows during the loop
                 widths: list[int] = []
-                self.tape, self.widths = tape, widths
+                self.prefix, self.widths = prefix, widths
                 results.append(tuple(step(*arguments)))
                 if not widths:  # nearly always
                     break
-                taken = tape + (0,) * len(widths)
-                for position in range(len(tape), len(widths)):
-                    tapes += [(*taken[:position], other) for other in range(1, widths[position])]
-                if len(tapes) > MAX_TAPES:
-                    raise order_error("a link handler", f"in over {MAX_TAPES:,} ways in one step")
+                sequences += untried_sequences(prefix, widths)
+                if len(sequences) > MAX_SEQUENCES:
+                    raise order_error(
+                        "a link handler", f"in over {MAX_SEQUENCES:,} ways in one step"
+                    )
         finally:
-            self.tape, self.widths = outer
+            self.prefix, self.widths = outer
         return results

@@ -30,27 +30,27 @@ class RandomSource(Protocol):
     def sample(self, options: Sequence[Any], count: int, /) -> list[Any]: ...
 
 
-class RandomTapes:
+class RandomChoices:
     """Enumerates, in random order, all sequences of choices that a piece of code can make.
 
-    A *tape* is a sequence of option indices. Each run of the code follows one tape, and then
-    chooses at random. Each option that a random choice skips becomes a new tape.
+    A choice is the index of an option. Each run of the code follows a prefix of choices, and then
+    chooses at random. Each option that a random choice skips becomes a new prefix.
     """
 
     def __init__(self, rng: RandomSource) -> None:
         self.rng = rng
         self.untried: list[tuple[int, ...]] = []
-        self.tape: tuple[int, ...] = ()
+        self.prefix: tuple[int, ...] = ()
         self.taken: list[int] = []
 
     def runs(self, first: tuple[int, ...] = ()) -> Iterator[None]:
-        """Set up the next tape and yield, so that the caller can run the code once with it.
+        """Set up the next prefix and yield, so that the caller can run the code once with it.
 
         Ends when all sequences of choices that start with `first` have been tried.
         """
         untried: list[tuple[int, ...]] = [first]
         while untried:
-            self.tape = untried.pop(self.rng.randrange(len(untried)))
+            self.prefix = untried.pop(self.rng.randrange(len(untried)))
             self.untried = untried
             self.taken = []
             yield
@@ -58,11 +58,11 @@ class RandomTapes:
     def choose(self, options: Sequence[Any], drawn: int | None = None) -> int:
         """Return the index of the option to take.
 
-        Follow the tape while it lasts. After that, take `drawn` if given, or a random index.
+        Follow the prefix while it lasts. After that, take `drawn` if given, or a random index.
         """
         taken = self.taken
-        if len(taken) < len(self.tape):
-            index = self.tape[len(taken)] % len(options)
+        if len(taken) < len(self.prefix):
+            index = self.prefix[len(taken)] % len(options)
         else:
             index = self.rng.randrange(len(options)) if drawn is None else drawn
             self.untried += [(*taken, other) for other in range(len(options)) if other != index]

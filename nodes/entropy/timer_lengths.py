@@ -41,7 +41,7 @@ class WideDraw(NamedTuple):
 
     last: int
     deciding: list[int]  # the indices at which the code is known to decide differently
-    choices: range  # the positions in the tape that pick its value
+    choices: range  # the positions in the choice sequence that pick its value
 
 
 class NodeDraws(Draws):
@@ -116,7 +116,7 @@ class NodeDraws(Draws):
     def noted(self, start: int, chosen: Any) -> Any:
         """Record the wide draw under way, and return `chosen`, unless another value is forced.
 
-        The draw has made the tape's choices from `start` on.
+        The draw has made the call's choices from `start` on.
         """
         values, self.pending = self.pending, None
         if values is None:

@@ -5,8 +5,8 @@ the model's state. So the user's code gets views, which ask the current `SetOrde
 member. Code that takes one member out of n is thus run n times. Only a complete iteration costs n!
 runs.
 
-In a handler of a `Node` subclass, the order is a nondeterministic choice (`TapedOrders`). Other
-code is called once per order (`all_orders.py`).
+In a handler of a `Node` subclass, the order is a nondeterministic choice (`ChoiceOrders`).
+Other code is called once per order (`all_orders.py`).
 
 Any other set is *built*: a global, a subclass's instance, or one that the running code has made.
 `set_slots.py` observes its reads. In a handler, `calls/built_sets.py` then tries its orders.
@@ -156,7 +156,7 @@ class SetIterator:
         return chosen[self.position - 1]
 
 
-class TapedOrders(SetOrders):
+class ChoiceOrders(SetOrders):
     """The set orders during one run of a `Node`'s handler."""
 
     def key(self, source: Any, members: list[Any]) -> Hashable:

@@ -194,7 +194,9 @@ def rehearse(builder: ModelBuilder, model: Model, trace: Trace) -> Rehearsal:
             for index in path.steps:
                 after = attempt(model, index, state, str)
                 runner.step(index, after)
-                steps.append((runner.lockstep.counterparts[index], (*runner.executor.tapes.taken,)))
+                steps.append(
+                    (runner.lockstep.counterparts[index], (*runner.executor.choice_source.taken,))
+                )
                 if isinstance(after, tuple):
                     state = after
     return Rehearsal(runner.random_state, steps)
@@ -220,8 +222,8 @@ def perform(
     executor.rng.setstate(rehearsal.random_state)
     state = executor.start()
     yield True
-    for index, tape in rehearsal.steps:
-        next(executor.tapes.runs(tape))
+    for index, choices in rehearsal.steps:
+        next(executor.choice_source.runs(choices))
         after = attempt(executor.model, index, state, str)
         if after is not None and not isinstance(after, tuple):
             return

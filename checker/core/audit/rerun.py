@@ -20,7 +20,7 @@ from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
 from roamcheck.checker.engines.memoized.memo_tables import MemoTables
 from roamcheck.checker.support.output import HandlerOutput
 from roamcheck.checker.support.text import escape_controls
-from roamcheck.model.classes.calls import TapedCall
+from roamcheck.model.classes.calls import ChoiceCall
 from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.classes.table import Derivation, prepare_call
 from roamcheck.model.interface import Disabled, Model, State, fire
@@ -119,7 +119,7 @@ def output_of_failed_start(step: TraceStep, take_output: TakeOutput) -> list[str
         return []
     state = node.variants[0]
     with node.kind.__runtime__.uncollected(), suppress(RoamcheckError, HandlerError):
-        effects = prepare_call(state.definition, Derivation(state, call, ()), False, TapedCall)
+        effects = prepare_call(state.definition, Derivation(state, call, ()), False, ChoiceCall)
         effects.run(call)
     return ["", take_output()]
 
@@ -195,7 +195,7 @@ class LiveRerun(Rerun):
         raise Unrepeatable
 
     def outcomes(self, index: int) -> Iterator[tuple[State | Disabled | None, str]]:
-        for _ in self.executor.tapes.runs():
+        for _ in self.executor.choice_source.runs():
             self.kept = ""
             after = attempt(self.executor.model, index, self.state, self.take_output)
             self.keep_output()

@@ -11,7 +11,7 @@ from roamcheck.checker.counterexamples.traces.step_calls import derivations, han
 from roamcheck.checker.counterexamples.traces.trace import TraceStep
 from roamcheck.checker.counterexamples.wording.changes import SourceLine
 from roamcheck.checker.counterexamples.wording.line_watch import LastLineWatch, LineWatch
-from roamcheck.model.classes.calls import TapedCall
+from roamcheck.model.classes.calls import ChoiceCall
 from roamcheck.model.classes.choices import runs_between
 from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.classes.table import prepare_call
@@ -24,7 +24,7 @@ def changing_lines(step: TraceStep, name: str) -> list[tuple[str, SourceLine]]:
         return []
     changes = []
     for way in derivations(step, start, end):
-        effects = prepare_call(start.variants[0].definition, way, False, TapedCall)
+        effects = prepare_call(start.variants[0].definition, way, False, ChoiceCall)
         watch = LineWatch(effects.node)
         with watch.watching():
             effects.run(way.call)
@@ -46,7 +46,7 @@ def ignoring_line(
         if result.sends:  # this includes sends that the trace omits, as to an unlinked node
             return None
         for run in runs:
-            effects = prepare_call(state.definition, run.derivation, False, TapedCall)
+            effects = prepare_call(state.definition, run.derivation, False, ChoiceCall)
             watch = LastLineWatch(effects.node, hides_file)
             with watch.watching():
                 effects.run(run.derivation.call)

@@ -159,4 +159,4 @@ class ProgramLockstep(NetworkLockstep):
 
 def inputs_of(history: InputLog | None) -> tuple[Hashable, ...]:
     """Return a key for a history: each call with the options that it chose, the latest first."""
-    return tuple((call_key(entry.call), entry.tape) for entry in entries_of(history))
+    return tuple((call_key(entry.call), entry.choices) for entry in entries_of(history))

@@ -63,7 +63,7 @@ def behaviour(definition: NodeDefinition, history: InputLog, number: Pick | None
     precision.number = number
     entries = [*entries_of(history)][-2::-1]  # without `__init__`
     # Each nondeterministic choice must take the same option as in the recorded run.
-    choices = (index for entry in entries for index in entry.tape)
+    choices = (index for entry in entries for index in entry.choices)
     seen: list[Any] = []
     try:
         live = LiveNode(definition._replace(precision=precision), uses_stubs=True)

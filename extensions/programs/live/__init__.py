@@ -14,5 +14,6 @@ its states. That costs about a hundred times as much as a step on live objects.
 * `confirmation/` repeats a failure on the guarded model, which gives a trace. Until then, a live
   run has proved nothing.
 
-A step's *tape* has the index of the option taken at each choice. Option 0 is the usual case.
+A step's choice sequence has the index of the option taken at each choice. Option 0 is the usual
+case.
 """

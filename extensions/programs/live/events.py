@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 
 from roamcheck.checker.core.live.networks import TIMEOUTS
 from roamcheck.checker.counterexamples.traces.elapsed import seconds_taken
-from roamcheck.model.classes.calls import Tape
+from roamcheck.model.classes.calls import Choices
 from roamcheck.model.compiler.budget import RENEW
 from roamcheck.model.compiler.channels import payload
 from roamcheck.model.compiler.dialling import sends_of
@@ -70,7 +70,7 @@ class Event(NamedTuple):
     step: int
     source: Source
     node: str | None  # the node that gets the event as input, if any
-    tape: Tape = ()
+    choices: Choices = ()
     wait: int = 0  # the microseconds until it is due
     serial: int = 0  # lower for what has waited longer
     message: object = None
@@ -189,7 +189,7 @@ class EventLister:
                 step=event.step,
                 source=key,
                 node=node,
-                tape=(position,) if len(names) > 1 else (),
+                choices=(position,) if len(names) > 1 else (),
                 wait=self.timers.time_left(node, value, name, now),
                 serial=self.serials(key)[0],
             )
@@ -208,7 +208,7 @@ class EventLister:
                 key=event.key._replace(request=serial),
                 source=(node, send.other, "requests"),
                 node=node if segment and segment.kind == "probe" else send.other,
-                tape=() if is_only_option else (position,),
+                choices=() if is_only_option else (position,),
                 serial=serial,
                 message=segment,
                 is_unordered=segment is not None and segment.kind.endswith("datagram"),

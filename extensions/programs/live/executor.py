@@ -3,8 +3,8 @@
 A step may make choices: which timer fires, whether a write is cut, what `random` returns.
 
 The model has a *compiled step* for every action. The executor's base class has faster *shortcuts*
-for common actions, but a run is replayed without them. So after `take`, `tapes.taken` must be the
-tape with which the compiled step has the same result.
+for common actions, but a run is replayed without them. So after `take`, `choice_source.taken` must
+be the choice sequence with which the compiled step has the same result.
 
 A live node's history is a linked list of its inputs, the latest first. The *runtime* is the virtual
 event loop and kernel on which a program runs.
@@ -19,14 +19,14 @@ from typing import Any, override
 from roamcheck.checker.core.live.direct import DirectExecutor
 from roamcheck.checker.core.live.executor import Unrepeatable
 from roamcheck.checker.core.live.known_states import KnownObjects, SampledState
-from roamcheck.model.classes.calls import Tape
+from roamcheck.model.classes.calls import Choices
 from roamcheck.model.classes.live import Chooser, InputLog, LiveNode
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.compiler.durations import model_tick
 from roamcheck.model.compiler.faults.common_clock import as_jump
 from roamcheck.model.compiler.steps import CUTTING
 from roamcheck.model.interface import Disabled, State, fire
-from roamcheck.model.runtime.live import RandomTapes
+from roamcheck.model.runtime.live import RandomChoices
 from roamcheck.nodes.outcomes import HandlerCall, Outcome
 from roamcheck.nodes.snapshot import is_snapshot
 from roamcheck.nodes.values.identity import ExactTuple
@@ -34,8 +34,8 @@ from roamcheck.programs.kinds import is_program_class
 from roamcheck.programs.timing import PATIENT_CLOCK
 
 from .network import ProgramExecutor, ProgramState, ProgramWire
+from .ordered_choices import OrderedChoices
 from .set_orders import OrderChoosingNode
-from .tapes import OrderedTapes
 
 START_OPTIONS = ("whole", "cut short by a crash")
 START_RATE = 3 / 4  # the fraction of the runtime's choices that are random in a first step
@@ -44,8 +44,8 @@ START_RATE = 3 / 4  # the fraction of the runtime's choices that are random in a
 class CannotStart(Unrepeatable):
     """The nodes cannot start with the given choices.
 
-    For example, the tape asks for a crash midway through a node's start, but that start has no
-    effects to interrupt.
+    For example, the choice sequence asks for a crash midway through a node's start, but that start
+    has no effects to interrupt.
     """
 
 
@@ -56,13 +56,13 @@ class UnfrozenState(ProgramState, SampledState):
 
     @override
     def outcomes(self, call: HandlerCall, choose: Chooser | None = None) -> list[Outcome]:
-        tapes = self.objects.tapes
-        tapes.call = call
-        tapes.is_program = self.is_program
+        choice_source = self.objects.choice_source
+        choice_source.call = call
+        choice_source.is_program = self.is_program
         try:
             return super().outcomes(call, choose)
         finally:
-            tapes.call = None
+            choice_source.call = None
 
     @override
     def rebuild(self, handled: InputLog | None = None) -> None:
@@ -83,9 +83,11 @@ class UnfrozenState(ProgramState, SampledState):
 
 
 class UnfrozenObjects(KnownObjects):
-    def __init__(self, classes: ClassNodes, choose: Chooser, tapes: OrderedTapes) -> None:
+    def __init__(self, classes: ClassNodes, choose: Chooser, choice_source: OrderedChoices) -> None:
         super().__init__(classes, choose)
-        self.tapes = tapes  # `UnfrozenState` reports each handler call to `tapes`
+        self.choice_source = (
+            choice_source  # `UnfrozenState` reports each handler call to `choice_source`
+        )
         self.trailing: dict[str, LiveNode] = {}  # by node, the object that was last rebuilt
 
     @property
@@ -119,22 +121,22 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
     @override
     def make_objects(self, classes: ClassNodes) -> KnownObjects:
         """Return what creates the live nodes, and resolves their choices in compiled steps."""
-        self.random_tapes = self.tapes
-        self.ordered_tapes = OrderedTapes(self.tapes.rng)
-        return UnfrozenObjects(classes, self.choose_by_tape, self.ordered_tapes)
+        self.random_source = self.choice_source
+        self.ordered_source = OrderedChoices(self.choice_source.rng)
+        return UnfrozenObjects(classes, self.choose_in_sequence, self.ordered_source)
 
-    def use(self, tapes: RandomTapes) -> None:
-        self.tapes = self.layout.tapes = tapes
+    def use(self, choice_source: RandomChoices) -> None:
+        self.choice_source = self.layout.choice_source = choice_source
 
-    def start_by_tape(self, tape: Tape) -> State:
-        """Start a run in which each choice takes its first option, unless a tape has another."""
-        self.use(self.ordered_tapes)
-        self.ordered_tapes.is_cutting = False
+    def start_with_choices(self, choices: Choices) -> State:
+        """Start a run in which each choice takes its first option, unless `choices` has another."""
+        self.use(self.ordered_source)
+        self.ordered_source.is_cutting = False
         layout = self.layout
-        for _ in self.tapes.runs(tape):
+        for _ in self.choice_source.runs(choices):
             layout.calls = []
             (slots,) = layout.tried(self.unstarted)
-            if layout.cuts and self.tapes.choose(START_OPTIONS):
+            if layout.cuts and self.choice_source.choose(START_OPTIONS):
                 outcomes = layout.cuts.starts(slots)[0]
             else:
                 outcomes = [each.outcome() for each in layout.begin_step(slots).start(self.order())]
@@ -165,7 +167,7 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         One such choice pauses a busy event loop, so that an input can arrive during its work. A
         start offers this pause only once, so at the usual rate few runs would try it.
         """
-        self.use(self.random_tapes)
+        self.use(self.random_source)
         rates = self.rates
         if rates is not None:
             self.rates = START_RATE, rates[1]  # constant, so that a replay pauses alike
@@ -176,12 +178,12 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
 
     @override
     def take(self, state: State, index: int) -> State | None:
-        """Take step `index` with a new tape. Return None if it is disabled."""
-        self.tapes.taken = []
+        """Take step `index` with a new choice sequence. Return None if it is disabled."""
+        self.choice_source.taken = []
         return super().take(state, index)
 
     @override
-    def successors(self, state: State, index: int, tape: Tape = ()) -> Iterator[State]:
+    def successors(self, state: State, index: int, choices: Choices = ()) -> Iterator[State]:
         """Yield the outcomes of a step, but none for a tick that changes nothing.
 
         A tick lets time pass in a network with a `latency`. Such idle ticks would keep a run from
@@ -189,13 +191,13 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         """
         if index == self.tick and self.is_timeless(state, index):
             return iter(())
-        self.ordered_tapes.is_cutting = CUTTING in self.model.steps[index].arguments
-        return super().successors(state, index, tape)
+        self.ordered_source.is_cutting = CUTTING in self.model.steps[index].arguments
+        return super().successors(state, index, choices)
 
     def after_jump(self, state: State, microseconds: int) -> State:
         """Return `state` with the shared clock advanced by `microseconds`, past any deadlines."""
         assert self.tick is not None
-        self.tapes.taken = []
+        self.choice_source.taken = []
         self.layout.calls = []
         after = fire(self.model, as_jump(self.model.steps[self.tick], microseconds), state)
         assert not isinstance(after, Disabled)
@@ -235,26 +237,26 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
         """Complete a shortcut: let the compiled step route what the handler has sent.
 
         `outcomes` is the result of `call`, so the handler does not run again. The compiled step
-        begins a new tape, so the handler's choices are put back in front of it.
+        begins a new choice sequence, so the handler's choices are put back in front of it.
         """
-        chosen = self.tapes.taken
+        chosen = self.choice_source.taken
         try:
             return super().finish(state, index, call, outcomes)
         finally:
-            self.tapes.taken = chosen + self.tapes.taken
+            self.choice_source.taken = chosen + self.choice_source.taken
 
     @override
     def choose(self, options: Sequence[Any]) -> int:
-        """Return the index of an option for a choice in a shortcut, and add it to the tape."""
+        """Return the index of an option for a choice in a shortcut, and add it to those taken."""
         # Tells the base class that the call has other outcomes, so it must not memoize this one.
         self.has_chosen = True
         drawn = self.drawn(options)
-        self.tapes.taken.append(super().choose(options) if drawn is None else drawn)
-        return self.tapes.taken[-1]
+        self.choice_source.taken.append(super().choose(options) if drawn is None else drawn)
+        return self.choice_source.taken[-1]
 
-    def choose_by_tape(self, options: Sequence[Any]) -> int:
-        """Return the index of an option in a compiled step: the tape's, or else a random draw."""
-        return self.tapes.choose(options, self.drawn(options))
+    def choose_in_sequence(self, options: Sequence[Any]) -> int:
+        """Return the index of an option in a compiled step: the prefix's, or else a random one."""
+        return self.choice_source.choose(options, self.drawn(options))
 
     def drawn(self, options: Sequence[Any]) -> int | None:
         """Draw the index of an option, or return None if `rates` is not set.

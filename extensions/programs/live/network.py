@@ -119,7 +119,7 @@ class ProgramExecutor(NetworkExecutor):
     @override
     def make_objects(self, classes: ClassNodes) -> LiveObjects:
         """Return what creates the live nodes. For the audit, it checks each copy of a message."""
-        return ProgramObjects(classes, self.tapes.choose, compares_copies=True)
+        return ProgramObjects(classes, self.choice_source.choose, compares_copies=True)
 
     @contextmanager
     @override

@@ -1,8 +1,8 @@
 """Record a run of asyncio programs, replay it, and shrink it to a shorter run that still fails.
 
 A recording has the choices made while the nodes start (its *origin*), and a list of *turns*. A turn
-is one step with its tape. A replay skips the turns that are not enabled, so any list of turns can
-be replayed.
+is one step with its choice sequence. A replay skips the turns that are not enabled, so any list of
+turns can be replayed.
 
 Each attempt to shrink must run the programs from the start, which is slow. So the shrinker uses
 delta debugging with a budget, instead of trying every edit.
@@ -26,7 +26,7 @@ from roamcheck.model.interface import State
 from roamcheck.nodes.errors import HandlerError
 
 from .observer import ProgramObserver
-from .tapes import TapedStart
+from .ordered_choices import FixedStart
 
 # Shrinking gives up after this many steps without success, plus PATIENCE_PER_STEP for each step of
 # the run.
@@ -34,7 +34,7 @@ PATIENCE = 6_000
 PATIENCE_PER_STEP = 8
 TOTAL_FACTOR = 3  # all shrinking may spend this many times the budget for one success
 START_COST = 5  # starting the programs takes about as long as this many steps
-FIRST_OPTIONS = (0,) * 100  # pads a tape, so that further choices take the usual option
+FIRST_OPTIONS = (0,) * 100  # pads a choice sequence with the usual option
 
 
 class RandomStart(NamedTuple):
@@ -44,14 +44,14 @@ class RandomStart(NamedTuple):
     rates: tuple[float, float] | None
 
 
-Origin = TapedStart | RandomStart
+Origin = FixedStart | RandomStart
 
 
 class Turn(NamedTuple):
     """A step of the executor, and the option that it takes at each choice."""
 
     step: int
-    tape: tuple[int, ...]
+    choices: tuple[int, ...]
 
 
 # The result of a replay: the steps spent, and the failing run's turns, or None if it passed.
@@ -81,8 +81,8 @@ class LiveRun:
         """Start the nodes, making the choices that `origin` fixes, and return the new run."""
         executor = observer.executor
         observer.reset()
-        if isinstance(origin, TapedStart):
-            run = cls(observer, origin, executor.start_by_tape(origin.tape))
+        if isinstance(origin, FixedStart):
+            run = cls(observer, origin, executor.start_with_choices(origin.choices))
         else:
             executor.rng.setstate(origin.random_state)
             executor.rates = origin.rates
@@ -100,12 +100,12 @@ class LiveRun:
         run = cls.begin(observer, origin)
         # A turn that raises is dropped, as if it had been disabled, unless its exception is the
         # failure to reproduce.
-        for step, tape in turns:
+        for step, choices in turns:
             if name in run.failures:
                 break
             del run.turns[len(run.taken) :]
             if step in observer.executor.candidates(run.state):
-                run.take(step, (*tape, *FIRST_OPTIONS))
+                run.take(step, (*choices, *FIRST_OPTIONS))
         # A skipped turn must not keep the run from being continued.
         run.is_cut_off = run.has_raised = False
         if name not in run.failures:
@@ -120,7 +120,7 @@ class LiveRun:
         """
         executor = self.observer.executor
         is_timeout = executor.model.steps[turn.step].action in TIMEOUTS
-        while not self.take(turn.step, (*turn.tape, *FIRST_OPTIONS)):
+        while not self.take(turn.step, (*turn.choices, *FIRST_OPTIONS)):
             may_wait = is_timeout and not self.is_cut_off
             if not may_wait or executor.tick is None or not self.take(executor.tick):
                 return
@@ -149,20 +149,20 @@ class LiveRun:
         """The step that has ended the run by raising, if any. It has a turn, but no next state."""
         return self.turns[-1].step if len(self.turns) > len(self.taken) else None
 
-    def take(self, step: int, tape: tuple[int, ...] = ()) -> bool:
+    def take(self, step: int, choices: tuple[int, ...] = ()) -> bool:
         """Take a step if it is enabled, and return whether the run has a new state.
 
         There is no new state if the step raises or leaves the model's bounds. The executor makes
-        the choices beyond `tape`, and the recorded turn has all choices.
+        the choices beyond `choices`, and the recorded turn has all choices.
         """
         executor = self.observer.executor
         try:
-            after = next(executor.successors(self.state, step, tape), None)
+            after = next(executor.successors(self.state, step, choices), None)
         except HandlerError as error:
             self.is_cut_off = self.has_raised = True
             # Report an exception as a failure only if the search has no trace of one yet.
             if self.observer.seeks_errors:
-                self.turns.append(Turn(step, (*executor.tapes.taken,)))
+                self.turns.append(Turn(step, (*executor.choice_source.taken,)))
                 self.failures = [NO_EXCEPTION]
                 self.exception = summarize(error)
             return False
@@ -171,7 +171,7 @@ class LiveRun:
     def enter(self, step: int, after: State) -> bool:
         """Add the state to which a step has led, unless it is beyond the model's bounds."""
         executor = self.observer.executor
-        turn = Turn(step, (*executor.tapes.taken,))
+        turn = Turn(step, (*executor.choice_source.taken,))
         if executor.is_bounded and not executor.is_within_bounds(after):
             self.is_cut_off = True
             return False
@@ -260,14 +260,15 @@ class LiveShrinker:
             size = min(size, len(self.best)) // 2
 
     def small_edits(self) -> Iterator[list[Turn]]:
-        """Yield copies of `best` with one turn's tape emptied, then with two turns deleted.
+        """Yield copies of `best` with one turn's choices emptied, then with two turns deleted.
 
-        An empty tape takes the usual option at each choice, which may make later steps needless.
-        Two turns are deleted together only if they share a node, since one may need the other.
+        An empty choice sequence takes the usual option at each choice, which may make later steps
+        needless. Two turns are deleted together only if they share a node, since one may need the
+        other.
         """
         best = self.best
         for position, turn in enumerate(best):
-            if any(turn.tape):
+            if any(turn.choices):
                 yield [*best[:position], Turn(turn.step, ()), *best[position + 1 :]]
         for a, b in combinations(range(len(best)), 2):
             if self.budget <= 0:

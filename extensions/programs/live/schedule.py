@@ -11,7 +11,7 @@ are taken oldest first.
 
 from __future__ import annotations
 
-from roamcheck.model.classes.calls import Tape
+from roamcheck.model.classes.calls import Choices
 from roamcheck.model.compiler.faults.common_clock import longest_wait, time_passed
 from roamcheck.model.compiler.faults.time import next_wait
 from roamcheck.nodes.errors import HandlerError
@@ -35,7 +35,7 @@ class Schedule:
         self.busy_steps = 0  # the steps since the network last waited for a timer
         self.lag = 0  # the time that the busy steps have taken, which no clock shows yet
         self.probed_state = run.state
-        self.probed: dict[tuple[int, Tape], bool] = {}  # the answers of `may_take` in that state
+        self.probed: dict[tuple[int, Choices], bool] = {}  # the answers of `may_take` in that state
         self.timers = PendingTimers(self.executor.layout)
         self.timers.update(run.state, self.now)
         self.lister = EventLister(self.executor, self.timers)
@@ -61,9 +61,9 @@ class Schedule:
                 break
         return False
 
-    def take(self, event: Event, tape: Tape = ()) -> bool:
+    def take(self, event: Event, choices: Choices = ()) -> bool:
         """Take an event if it is enabled, and return whether the run has a new state."""
-        if not self.run.take(event.step, tape or event.tape):
+        if not self.run.take(event.step, choices or event.choices):
             return False
         self.note(event)
         return True
@@ -119,7 +119,7 @@ class Schedule:
         if self.probed_state is not self.run.state:
             self.probed_state = self.run.state
             self.probed = {}
-        key = event.step, event.tape
+        key = event.step, event.choices
         if key not in self.probed:
             self.probed[key] = self.probe(event)
         return self.probed[key]
@@ -127,7 +127,7 @@ class Schedule:
     def probe(self, event: Event) -> bool:
         with self.executor.probing():
             try:
-                outcomes = self.executor.successors(self.run.state, event.step, event.tape)
+                outcomes = self.executor.successors(self.run.state, event.step, event.choices)
                 return next(outcomes, None) is not None
             except HandlerError:
                 return True

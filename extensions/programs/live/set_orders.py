@@ -20,10 +20,10 @@ from roamcheck.nodes.objects.freezing import UnsupportedState, freeze
 from roamcheck.nodes.objects.thawing import thaw
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.values.set_order import sample_warnings
-from roamcheck.nodes.values.sets import CHOICE_SETS, ORDERS, TapedOrders
+from roamcheck.nodes.values.sets import CHOICE_SETS, ORDERS, ChoiceOrders
 
 
-class StoredOrders(TapedOrders):
+class StoredOrders(ChoiceOrders):
     def __init__(self, effects: LiveCall) -> None:
         super().__init__()
         self.effects = effects

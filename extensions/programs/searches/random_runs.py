@@ -187,15 +187,15 @@ class ProgramRuns(LiveRuns):
         try:
             after = super().take(state, index, cut_off)
         except Exception as error:
-            # A replay needs the turn that raised too. `tapes.taken` has the step's choices.
+            # A replay needs the turn that raised too. `choice_source.taken` has the step's choices.
             if self.observer.seeks_errors or not isinstance(error, HandlerError):
-                self.turns.append(Turn(index, (*executor.tapes.taken,)))
+                self.turns.append(Turn(index, (*executor.choice_source.taken,)))
                 raise
             self.raising.add(index)
             cut_off.append(index)
             return None
         if after is not None:
-            self.turns.append(Turn(index, (*executor.tapes.taken,)))
+            self.turns.append(Turn(index, (*executor.choice_source.taken,)))
             if not self.is_node_step[index]:  # a fault may have removed the cause
                 self.raising.clear()
         return after

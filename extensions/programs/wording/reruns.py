@@ -15,7 +15,7 @@ from contextlib import nullcontext, suppress
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from roamcheck.model.classes.calls import NodeFailure, TapedCall
+from roamcheck.model.classes.calls import ChoiceCall, NodeFailure
 from roamcheck.model.classes.choices import runs_between
 from roamcheck.model.classes.merging import MergedSnapshot
 from roamcheck.model.classes.table import Derivation, LocalState
@@ -150,7 +150,9 @@ class Life:
                 witness = Witness(program)
                 done = ()
             watch = ProgramWatch(witness)
-            for number, (previous, call, tape) in enumerate(self.history[len(done) :], len(done)):
+            for number, (previous, call, choices) in enumerate(
+                self.history[len(done) :], len(done)
+            ):
                 is_last = number == len(self.history) - 1
                 if is_last:
                     watch = ProgramWatch(witness)  # which starts from the present tasks and timers
@@ -162,7 +164,7 @@ class Life:
                     witness.watching(is_new=call.event in CONSTRUCTION),
                     watch.watching() if is_last else nullcontext(),
                 ):
-                    TapedCall(definition, program, timers, tape).run(call)
+                    ChoiceCall(definition, program, timers, choices).run(call)
             # Keep the program for the next scene, once starting afresh has become costly.
             if len(self.history) > MANY_INPUTS:
                 self.reruns[:] = [Rerun(program, witness, self.history, count_collections())]

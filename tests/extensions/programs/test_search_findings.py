@@ -7,7 +7,7 @@ import pytest
 from roamcheck import Network, Program, replay
 from roamcheck.checker.executions.lazy_graph import LazyGraph
 from roamcheck.checker.hunts.sampling.sampler import Sampler
-from roamcheck.model.classes.calls import TapedCall
+from roamcheck.model.classes.calls import ChoiceCall
 from roamcheck.nodes.errors import ModelError
 from roamcheck.programs import restoring
 from roamcheck.programs.live import ending, replays
@@ -201,8 +201,8 @@ def test_confirming_and_showing_a_long_finding_is_linear(monkeypatch):
         return c.rounds < 60
 
     calls = []
-    run = TapedCall.run
-    monkeypatch.setattr(TapedCall, "run", lambda *a, **k: calls.append(1) or run(*a, **k))
+    run = ChoiceCall.run
+    monkeypatch.setattr(ChoiceCall, "run", lambda *a, **k: calls.append(1) or run(*a, **k))
     monkeypatch.setattr(following, "NUMBERED_STEPS", 3)
     monkeypatch.setattr(restoring, "MANY_INPUTS", 3)
     network = Network({"c": Choosing()}, always=[is_young])

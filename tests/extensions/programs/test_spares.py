@@ -10,7 +10,7 @@ import pytest
 
 from roamcheck import Network, Program, check
 from roamcheck.checker.core.loading.watchdog import WatchedBlock, sample
-from roamcheck.model.classes.calls import TapedCall
+from roamcheck.model.classes.calls import ChoiceCall
 from roamcheck.model.classes.live import LiveNode
 from roamcheck.nodes.learned import NOTHING_LEARNED
 from roamcheck.nodes.outcomes import HandlerCall
@@ -64,8 +64,8 @@ def no_collections():
 def test_the_cost_of_a_step_does_not_grow_along_a_chain(monkeypatch, no_collections):
     table, state = started(Counter())
     calls = []
-    run = TapedCall.run
-    monkeypatch.setattr(TapedCall, "run", lambda *a, **k: calls.append(1) or run(*a, **k))
+    run = ChoiceCall.run
+    monkeypatch.setattr(ChoiceCall, "run", lambda *a, **k: calls.append(1) or run(*a, **k))
     for _ in range(20):
         (timer,) = dict(state.timers)
         (result,) = table.react(state, HandlerCall("p", "timeout", (timer,)))

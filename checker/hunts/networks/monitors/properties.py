@@ -106,7 +106,7 @@ class WatchedProperty(RunProperty):
         self.has_fitted = not layout.merger
         self.reads_clock = False  # if so, its result may change although no node does
         self.takes_net = "net" in analysis.parameters
-        self.orders = PropertyOrders(layout.tapes.rng)
+        self.orders = PropertyOrders(layout.choice_source.rng)
         self.named = {p: p for p in analysis.parameters if p not in self.ranging}
         self.is_guarded = not layout.trusts_properties
         self.borrower = Borrower(layout.objects, analysis, needs_copies=self.is_guarded)

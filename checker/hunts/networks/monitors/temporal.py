@@ -107,7 +107,7 @@ class StepProperty(RunProperty):
         self.function = copy(function)  # a copy, since graphs of all sizes share the original
         self.function.compiler = layout
         self.call_for = cache(self.make_call)
-        self.orders = PropertyOrders(layout.tapes.rng)
+        self.orders = PropertyOrders(layout.choice_source.rng)
         self.borrower = Borrower(layout.objects, function.reads, not layout.trusts_properties)
 
     def holds(self, name: str, before: Any, after: Any) -> bool:

@@ -42,7 +42,7 @@ from roamcheck.model.compiler.steps import Act, Cost, StepFactory
 from roamcheck.model.compiler.validation import flatten_moves
 from roamcheck.model.interface import Footprint, extend
 from roamcheck.model.network import ALL, Change, Network
-from roamcheck.model.runtime.live import RandomTapes
+from roamcheck.model.runtime.live import RandomChoices
 from roamcheck.nodes.calls.built_sets import BuiltOrders
 from roamcheck.nodes.errors import raise_as_assertion
 from roamcheck.nodes.guards.purity import Guards
@@ -141,7 +141,7 @@ class SparseLayout(LiveCompiler):
         peers: Mapping[str, Collection[str]],
         objects: ObjectLayer,
         guards: NetworkGuards,
-        tapes: RandomTapes,
+        choice_source: RandomChoices,
     ) -> None:
         # Skip the base constructors above `NodeLayout`, since they would list every slot.
         self.net = net
@@ -154,7 +154,7 @@ class SparseLayout(LiveCompiler):
         self.possible_peers = peers  # type: ignore[assignment]
         self.objects = objects
         self.guards = self.ordering = guards
-        self.tapes = tapes
+        self.choice_source = choice_source
         self.losses = FaultBudget(net, "losses")
         self.duplicates = FaultBudget(net, "duplicates")
         self.disconnects = FaultBudget(net, "disconnects")
@@ -163,7 +163,7 @@ class SparseLayout(LiveCompiler):
         self.has_handler = cache(self.has_handler)  # type: ignore[method-assign]
         self.origin_nodes = []
         self.events_seen = set()
-        self.handler_calls = HandlerCalls(tapes.choose)
+        self.handler_calls = HandlerCalls(choice_source.choose)
         self.reactions = {}
         self.deferred_timers = {}
         self.calls = []

@@ -4,16 +4,16 @@ A live run is repeated on the guarded model. That model normally computes all ou
 call, and memoizes them in its *table*. A program cannot be copied, so each further outcome repeats
 all its earlier inputs. In a long run, that takes quadratic time.
 
-The live run has a tape for each call. Only the tape's outcome is computed here. The resulting paths
-are real, but the model then lacks some alternatives. A cycle that always ignores such an
-alternative may wrongly seem fair.
+The live run has a choice sequence for each call. Only that sequence's outcome is computed here. The
+resulting paths are real, but the model then lacks some alternatives. A cycle that always ignores
+such an alternative may wrongly seem fair.
 """
 
 from __future__ import annotations
 
 from typing import Any
 
-from roamcheck.model.classes.calls import Tape
+from roamcheck.model.classes.calls import Choices
 from roamcheck.model.classes.merging import Merger
 from roamcheck.model.classes.table import LocalState, call_key
 from roamcheck.nodes.outcomes import HandlerCall
@@ -22,14 +22,14 @@ from roamcheck.programs.restoring import without_final_zeros
 
 
 class ChosenOutcomes:
-    """A replacement for the table's `react` that runs handlers by the live run's tapes.
+    """A replacement for the table's `react` that runs handlers by the live run's choices.
 
     `has_omitted` is set once an outcome was left out. Only a rebuild of the model restores it.
     """
 
     def __init__(self, merger: Merger) -> None:
         self.table = merger.table
-        self.tapes: dict[tuple[str, str], Tape] = {}  # the next step's, by node and call
+        self.sequences: dict[tuple[str, str], Choices] = {}  # the next step's, by node and call
         # Incomplete lists of outcomes, which must stay out of the table's memo.
         self.chosen: dict[tuple[LocalState, str], tuple[Any, ...]] = {}
         self.has_omitted = False
@@ -47,7 +47,7 @@ class ChosenOutcomes:
         return installed
 
     def expect(self, before: Any, after: Any) -> None:
-        """Note the tapes of the calls that took live programs from `before` to `after`.
+        """Note the choices of the calls that took live programs from `before` to `after`.
 
         Both list the nodes' states. A history is a linked list of inputs, the latest first.
         """
@@ -56,23 +56,25 @@ class ChosenOutcomes:
                 entry = getattr(new.node, "history", None)
                 end = getattr(old.node, "history", None)
                 while entry and end and entry.length > end.length:
-                    tape = without_final_zeros(entry.tape)  # as in the table's own derivations
-                    self.tapes[entry.call.name, call_key(entry.call)] = tape
+                    choices = without_final_zeros(
+                        entry.choices
+                    )  # as in the table's own derivations
+                    self.sequences[entry.call.name, call_key(entry.call)] = choices
                     entry = entry.earlier
 
     def __call__(self, state: LocalState, call: HandlerCall, key: str) -> tuple[Any, ...]:
-        """Return the outcomes of a call: the expected one if there is a tape, or else all.
+        """Return the outcomes of a call: the expected one if its choices are known, or else all.
 
         `key` identifies the call. An incomplete answer is kept apart from the table's memo.
         """
         if (state, key) in self.chosen:
             return self.chosen[state, key]
-        tape = self.tapes.get((call.name, key))
+        choices = self.sequences.get((call.name, key))
         # `reactions` is the memo. If it has the call, all outcomes cost nothing.
-        if tape is None or key in state.reactions:
+        if choices is None or key in state.reactions:
             return self.table.react(state, call)
         # This may repeat the call to test determinism. The result is None if the node defers it.
-        effects, result = self.table.run_twice(state.definition, state, call, tape)
+        effects, result = self.table.run_twice(state.definition, state, call, choices)
         results = () if result is None else (result,)
         if effects.widths:  # the call has made choices, so it has other outcomes
             # Set `has_branched` too, or the trace would not show the choices.

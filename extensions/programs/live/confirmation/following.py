@@ -131,8 +131,8 @@ class StepFollower:
         try:
             return self.outcomes(run, index)
         finally:
-            # The tapes apply to this step only. An equal call may choose otherwise later.
-            self.chosen.tapes.clear()
+            # The choices apply to this step only. An equal call may choose otherwise later.
+            self.chosen.choice_source.clear()
 
     def outcomes(self, run: SampledRun, index: int) -> dict[Row, int] | None:
         """Return the rows to which the executor's step `index` can lead from the end of `run`.
@@ -194,8 +194,8 @@ def has_input(searched: Any, earlier: Any, live: Any) -> bool:
     history = getattr(live.node, "history", None)
     if not is_snapshot(live.node) or history is None:
         return False
-    previous, call, tape = searched.node.variants[0].derivation
+    previous, call, choices = searched.node.variants[0].derivation
     is_same_start = earlier is None or previous in earlier.node.variants
-    # A tape may omit the final choices that take the first option.
-    is_same_tape = all(a == b for a, b in zip_longest(tape, history.tape, fillvalue=0))
-    return is_same_start and is_same_tape and call_key(call) == call_key(history.call)
+    # A choice sequence may omit the final choices that take the first option.
+    has_same_choices = all(a == b for a, b in zip_longest(choices, history.choices, fillvalue=0))
+    return is_same_start and has_same_choices and call_key(call) == call_key(history.call)

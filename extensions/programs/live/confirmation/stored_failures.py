@@ -22,13 +22,13 @@ from roamcheck.checker.counterexamples.traces.stored.network_format import (
 )
 from roamcheck.checker.stored.network_reader import NetworkRecording
 from roamcheck.checker.support.storage.files import FileError
-from roamcheck.model.classes.calls import Tape
+from roamcheck.model.classes.calls import Choices
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.interface import Model, Step, StepKind
 from roamcheck.model.support.formats import NETWORK_TRACE
 from roamcheck.programs.live.fault_free import PhaseLength
+from roamcheck.programs.live.ordered_choices import FixedStart
 from roamcheck.programs.live.replays import Origin, RandomStart, Turn
-from roamcheck.programs.live.tapes import TapedStart
 
 from .unconfirmed import Effort, UnconfirmedFailure
 
@@ -51,7 +51,7 @@ def encode_failure(failure: UnconfirmedFailure, system: System, model: Model) ->
         "digest": "",
         "unconfirmed": {
             "start": encode_origin(failure.origin),
-            "choices": [turn.tape for turn in failure.turns],
+            "choices": [turn.choices for turn in failure.turns],
             "calm": failure.phase_length,
         },
     }
@@ -71,17 +71,17 @@ def decode_failure(recording: NetworkRecording) -> UnconfirmedFailure:
     steps = [Step(s.kind, s.arguments, StepKind.PROTOCOL, lambda _: None) for s in recording.steps]
     try:
         origin = decode_origin(stored["start"])
-        tapes = [*map(decode_tape, stored["choices"])]
+        sequences = [*map(decode_choices, stored["choices"])]
         phase_length = decode_phase_length(stored["calm"])
         ticks = {round(tick_seconds(step) * MICROSECONDS) for step in steps}
     except LookupError, TypeError, ValueError, OverflowError:
         raise FileError(DAMAGED) from None
-    if len(tapes) != len(steps) or ticks - {0, recording.inputs.get("tick_microseconds")}:
+    if len(sequences) != len(steps) or ticks - {0, recording.inputs.get("tick_microseconds")}:
         raise FileError(DAMAGED)
     return UnconfirmedFailure(
         recording.inputs["property"],
         origin=origin,
-        turns=[Turn(index, tape) for index, tape in enumerate(tapes)],
+        turns=[Turn(index, choices) for index, choices in enumerate(sequences)],
         steps=steps,
         layout=None,
         sampled_length=len(steps),
@@ -93,12 +93,12 @@ def decode_failure(recording: NetworkRecording) -> UnconfirmedFailure:
 
 
 def encode_origin(origin: Origin) -> dict[str, Any]:
-    return {"script": origin.tape} if isinstance(origin, TapedStart) else origin._asdict()
+    return {"script": origin.choices} if isinstance(origin, FixedStart) else origin._asdict()
 
 
 def decode_origin(stored: Any) -> Origin:
     if "script" in stored:
-        return TapedStart(decode_tape(stored["script"]))
+        return FixedStart(decode_choices(stored["script"]))
     version, numbers, next_gauss = stored["random_state"]
     generator = Random()
     generator.setstate((version, tuple(numbers), next_gauss))  # which validates it
@@ -108,7 +108,7 @@ def decode_origin(stored: Any) -> Origin:
     return RandomStart(generator.getstate(), (runtime_rate, user_rate))
 
 
-def decode_tape(stored: Any) -> Tape:
+def decode_choices(stored: Any) -> Choices:
     return tuple(map(int, stored))
 
 

@@ -59,7 +59,7 @@ class UnconfirmedFailure:
         has_ticks = any(map(tick_seconds, model.steps))
         successors = [refined(model, step) if has_ticks else [step] for step in self.steps]
         self.turns = [
-            Turn(indices[step.action, step.arguments], turn.tape)
+            Turn(indices[step.action, step.arguments], turn.choices)
             for turn in self.turns
             for step in successors[turn.step]
             if (step.action, step.arguments) in indices

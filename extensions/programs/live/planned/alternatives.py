@@ -20,8 +20,8 @@ from roamcheck.model.compiler.faults.crashes import REMAINING
 from roamcheck.model.compiler.steps import CUTTING, DELIVER_TOGETHER
 from roamcheck.programs.live.events import ENVIRONMENT, Event, EventKey, Rank
 from roamcheck.programs.live.executor import START_OPTIONS
+from roamcheck.programs.live.ordered_choices import Choice
 from roamcheck.programs.live.schedule import Schedule
-from roamcheck.programs.live.tapes import Choice
 from roamcheck.programs.runtime.sockets.endpoint import END_OF_FILE, NO_SPLIT
 
 from .holds import Hold
@@ -160,11 +160,11 @@ class Alternatives:
         inputs that may arrive during the step. `has_endings` says whether to also vary how a peer
         sees a crash, such as by an end of file.
         """
-        tape = [choice.taken for choice in choices]
+        taken = [choice.taken for choice in choices]
         is_natural = move.is_ending or all(each.point != move.point for each in self.plan.moves)
-        for position, choice in enumerate(choices[len(move.tape) :], len(move.tape)):
+        for position, choice in enumerate(choices[len(move.choices) :], len(move.choices)):
             for option in range(choice.taken + 1, len(choice.options)):
-                varied = move._replace(tape=(*tape[:position], option))
+                varied = move._replace(choices=(*taken[:position], option))
                 if choice.options is PAUSE_OPTIONS:
                     self.overlap(varied, choice, before)
                     for event in met:

@@ -20,7 +20,7 @@ from functools import cached_property
 from itertools import count
 
 from roamcheck.checker.verdicts.deviation import DeviationKind
-from roamcheck.model.classes.calls import Tape
+from roamcheck.model.classes.calls import Choices
 from roamcheck.model.compiler.budget import RENEW
 from roamcheck.model.compiler.faults.common_clock import MARGIN
 from roamcheck.model.compiler.steps import CUTTING, DELIVER_TOGETHER
@@ -29,9 +29,9 @@ from roamcheck.programs.globals.guards import OwningGuards
 from roamcheck.programs.live.ending import EXECUTION, MOST_STEPS, QUIET, ROUNDS
 from roamcheck.programs.live.events import ENVIRONMENT, Event, EventKey, Rank
 from roamcheck.programs.live.observer import ProgramObserver
+from roamcheck.programs.live.ordered_choices import FixedStart
 from roamcheck.programs.live.replays import LiveRun
 from roamcheck.programs.live.schedule import Schedule
-from roamcheck.programs.live.tapes import TapedStart
 from roamcheck.programs.live.timers import Timer
 from roamcheck.programs.runtime.time.margins import MARGINS, MarginWatch
 
@@ -115,9 +115,9 @@ class Execution:
         passed = (m.point.number for m in plan.moves if m.point.history in self.watch.histories)
         self.first_new_point = max(passed, default=START.number)
         self.watch.is_retracing = self.first_new_point > START.number
-        self.run = LiveRun.begin(observer, TapedStart(start.tape))
-        choices = self.executor.ordered_tapes.choices
-        self.point = Point(0, checksum(*self.executor.tapes.taken))
+        self.run = LiveRun.begin(observer, FixedStart(start.choices))
+        choices = self.executor.ordered_source.choices
+        self.point = Point(0, checksum(*self.executor.choice_source.taken))
         self.schedule = Schedule(self.run)
         self.start_up = StartUp(self.run, plan.habits.late_ports)
         self.start_up.update(self.schedule.events)
@@ -368,10 +368,10 @@ class Execution:
         self, event: Event, move: Take, possible: Sequence[Event], met: Sequence[Event]
     ) -> bool:
         """Take an event, offer its other outcomes, and return whether it was enabled."""
-        move = move._replace(tape=move.tape or event.tape)
-        if not self.take(event, move.tape) and not self.run.is_cut_off:
+        move = move._replace(choices=move.choices or event.choices)
+        if not self.take(event, move.choices) and not self.run.is_cut_off:
             return False
-        choices = self.executor.ordered_tapes.choices
+        choices = self.executor.ordered_source.choices
         if self.released is not None and self.released.covers(event):
             met = [*met, *followers(self.released, event, self.schedule)]
             self.released = None
@@ -396,10 +396,10 @@ class Execution:
         last = self.plan.last if hold.source == ENVIRONMENT else self.plan.moves[-1]
         return not self.moves and hold.move.point == last.point
 
-    def take(self, event: Event, tape: Tape = ()) -> bool:
-        if not self.schedule.take(event, tape):
+    def take(self, event: Event, choices: Choices = ()) -> bool:
+        if not self.schedule.take(event, choices):
             return False
-        history = checksum(self.point.history, *event.key, self.run.turns[-1].tape)
+        history = checksum(self.point.history, *event.key, self.run.turns[-1].choices)
         self.point = self.point._replace(history=history)
         self.refused.clear()
         self.free_notices.discard(event.key)  # a later connection may get the same number
@@ -469,7 +469,7 @@ class Execution:
             self.free_notices = {e.key for e in self.schedule.events if e.key.action == "notice"}
         # A crash or partition lasts until its restart or heal, which is held back like any event.
         if event.rank is Rank.OPTIONAL and self.recoveries() - recoveries:
-            exact = move._replace(tape=self.run.turns[-1].tape)
+            exact = move._replace(choices=self.run.turns[-1].choices)
             self.holds.append(Hold(exact, ENVIRONMENT, began=self.schedule.now))
         return True
 

@@ -20,7 +20,7 @@ from roamcheck.model.compiler.steps import DELIVER_TOGETHER
 from roamcheck.programs.live.ending import EXECUTION
 from roamcheck.programs.live.events import Event, Rank, Source
 from roamcheck.programs.live.model import LiveModel
-from roamcheck.programs.live.tapes import Choice
+from roamcheck.programs.live.ordered_choices import Choice
 from roamcheck.programs.runtime.sockets.endpoint import END_OF_FILE
 
 from .alternatives import is_detail, kind_of
@@ -33,7 +33,7 @@ STEPS_PER_NODE = 250  # the step limit grows per node, or starting up could exha
 class Cue(NamedTuple):
     source: Source  # the source of the next event; empty at the start and if no event is left
     visit: int
-    position: int | None = None  # of a choice in the step's tape
+    position: int | None = None  # of a choice in the step's choice sequence
 
 
 Decisions = Mapping[Cue, Take | Delay | int]  # a number is the option of a choice
@@ -77,15 +77,15 @@ class ImprovisedExecution(Execution):
         self.taking: Take | None = Take(START, key=None)  # None while steps are only probed
         # The deviations that choices in the present step made.
         self.chosen: list[DeviationKind] = []
-        self.tapes = live.executor.ordered_tapes
+        self.choice_source = live.executor.ordered_source
         steps = max_steps or max(EXECUTION.steps, STEPS_PER_NODE * len(live.executor.names))
         self.bound = replace(EXECUTION, steps=steps, last_step=steps)
-        self.tapes.prompt = self.option
+        self.choice_source.prompt = self.option
         try:
             plan = Plan(habits=habits)
             super().__init__(live.observer, plan, liveness=live.liveness(), on_step=self.heed)
         finally:
-            self.tapes.prompt = None
+            self.choice_source.prompt = None
 
     @property
     def is_out_of_steps(self) -> bool:
@@ -179,7 +179,7 @@ class ImprovisedExecution(Execution):
         elif choice.options[0] is END_OF_FILE or is_detail(self.taking, choice):
             kind = None
         self.choice_counts[kind] += 1
-        cue = self.cue._replace(position=len(self.tapes.taken))
+        cue = self.cue._replace(position=len(self.choice_source.taken))
         # Deviations must stop at some point, or the run would have no fault-free end to judge.
         if kind is not None and self.taking.point.number > self.prompter.last_point:
             return 0

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from zlib import crc32
 
 from roamcheck.checker.verdicts.deviation import DeviationKind
-from roamcheck.model.classes.calls import Tape
+from roamcheck.model.classes.calls import Choices
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.programs.live.events import EventKey
 from roamcheck.programs.live.timers import Site
@@ -44,7 +44,7 @@ START = Point(-1)
 
 
 class Take(NamedTuple):
-    """A move that takes the event `key` instead of the natural event, with the choices `tape`.
+    """A move that takes the event `key` instead of the natural event, with the choices `choices`.
 
     At `START`, `key` is None and only the choices apply.
     """
@@ -52,7 +52,7 @@ class Take(NamedTuple):
     point: Point
     key: EventKey | None
     kinds: tuple[DeviationKind, ...] = ()  # empty for an input that arrives at a paused program
-    tape: Tape = ()
+    choices: Choices = ()
     wait: int = 0  # the time that passes first, so that a timer comes due
     length: int = 0  # of a crash or partition
     is_ending: bool = False  # whether the move only picks how a peer sees an earlier crash

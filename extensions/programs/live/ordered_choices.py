@@ -1,6 +1,6 @@
 """Make the choices within a step in a fixed way, and record what else could have been chosen.
 
-The choices form the step's tape. With option 0, a write arrives whole, and a busy loop does not
+With option 0, a write arrives whole, and a busy loop does not
 pause.
 """
 
@@ -9,16 +9,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple, override
 
-from roamcheck.model.classes.calls import Tape
+from roamcheck.model.classes.calls import Choices
 from roamcheck.model.classes.live import PAUSE_OPTIONS
-from roamcheck.model.runtime.live import RandomSource, RandomTapes
+from roamcheck.model.runtime.live import RandomChoices, RandomSource
 from roamcheck.nodes.outcomes import HandlerCall
 
 
-class TapedStart(NamedTuple):
+class FixedStart(NamedTuple):
     """The choices made while the nodes start, in a run in which nothing is random."""
 
-    tape: Tape = ()
+    choices: Choices = ()
 
 
 class Choice(NamedTuple):
@@ -27,26 +27,27 @@ class Choice(NamedTuple):
     call: HandlerCall | None  # None if the network chooses, such as how much of a write survives
 
 
-class OrderedTapes(RandomTapes):
-    """Makes a step's choices by a tape, and takes option 0 where the tape has ended.
+class OrderedChoices(RandomChoices):
+    """Makes a step's choices as `prefix` says, and takes option 0 beyond its end.
 
-    If those choices disable the step, the next tape in lexicographic order is tried. So a caller
-    can reach every untried outcome by picking a later option at one of the recorded `choices`.
+    If those choices disable the step, the next choice sequence in lexicographic order is tried. So
+    a caller can reach every untried outcome by picking a later option at one of the recorded
+    `choices`.
     """
 
     def __init__(self, rng: RandomSource) -> None:
         super().__init__(rng)
-        self.prompt: Callable[[Choice], int] | None = None  # picks the options beyond a tape
+        self.prompt: Callable[[Choice], int] | None = None  # picks the options after `prefix`
         self.choices: list[Choice] = []  # of the latest step
         self.call: HandlerCall | None = None  # the handler call that is running
         self.is_program = False  # whether `call` runs in an asyncio program
         self.is_cutting = False  # whether a crash cuts the step short
 
     @override
-    def runs(self, first: Tape = ()) -> Iterator[None]:
+    def runs(self, first: Choices = ()) -> Iterator[None]:
         untried = [first]
         while untried:
-            self.tape = untried.pop()
+            self.prefix = untried.pop()
             self.untried = untried
             self.taken = []
             self.choices = []
@@ -57,8 +58,8 @@ class OrderedTapes(RandomTapes):
         if self.is_moot(options):
             options = options[:1]
         index = 0
-        if len(self.taken) < len(self.tape):
-            index = self.tape[len(self.taken)] % len(options)
+        if len(self.taken) < len(self.prefix):
+            index = self.prefix[len(self.taken)] % len(options)
         else:
             if self.prompt is not None and len(options) > 1:
                 index = self.prompt(Choice(options, index, self.call))

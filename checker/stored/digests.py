@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from dataclasses import fields, is_dataclass
+from dataclasses import fields, is_dataclass, replace
 from functools import partial
 from typing import Any
 
@@ -21,7 +21,7 @@ from roamcheck.model.interface import State
 from roamcheck.model.support.text import digest_text
 from roamcheck.nodes.objects.forms import NATIVE, RECORD_LENGTH, Term, digest, subterms
 from roamcheck.nodes.snapshot import Digested
-from roamcheck.nodes.values.added_fields import unhashed_names
+from roamcheck.nodes.values.added_fields import UNHASHED, unhashed_names
 from roamcheck.nodes.values.identity import canonical
 
 INNERMOST_HIDDEN = re.compile(b"\4[^\4\5]*\5")  # the marks of `identity.HIDDEN`
@@ -64,6 +64,19 @@ def has_unhashed_fields(value: Any) -> bool:
             return True
         value = tuple(getattr(value, each.name, None) for each in fields(value))
     return isinstance(value, tuple) and any(map(has_unhashed_fields, value))
+
+
+def without_unhashed(value: Any) -> Any:
+    """Return a message or a queue as older releases had it, with its `UNHASHED` fields empty."""
+    if type(value) is tuple:
+        return tuple(map(without_unhashed, value))
+    changes = {}
+    for item in fields(value) if is_dataclass(type(value)) else ():
+        part = getattr(value, item.name, None)
+        former = item.default if item.metadata == UNHASHED else without_unhashed(part)
+        if former is not part and former != part:
+            changes[item.name] = former
+    return replace(value, **changes) if changes else value
 
 
 def former_digests(state: State) -> tuple[str, str]:

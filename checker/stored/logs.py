@@ -10,6 +10,10 @@ from collections.abc import Iterable
 from mmap import mmap
 from typing import Any
 
+from roamcheck.model.compiler.layout import NodeLayout
+from roamcheck.model.runtime.log import LogCodec
+lazy from roamcheck.model.papers.layout import ScenarioLayout
+
 # Version 4 added these keys to the messages of the repair, by the kind of a message.
 LIST_KEYS = {"SUB": "others", "UNS": "others", "FILTERS": "t"}
 # Finds one of those keys in a log: a list of filters' names, or `t` in FILTERS.
@@ -17,9 +21,17 @@ LIST_KEY = re.compile(rb'"others"\s*:\s*\[\s*"|"FILTERS"[^{}]*"t"\s*:|"t"\s*:[^{
 BY_TABLE = 'return-to = "table"'
 
 
-def predates_lists(logs: Iterable[bytes | mmap]) -> bool:
-    """Return whether logs of the repair lack `LIST_KEYS`. A user's own logs may have no marker."""
-    return not any(map(LIST_KEY.search, logs))
+def former_codec(
+    codec: LogCodec, layout: NodeLayout, logs: Iterable[bytes | mmap]
+) -> LogCodec | None:
+    """Return a codec that omits `LIST_KEYS` if these logs of the repair lack them, or else None.
+
+    The logs are searched for the keys, since a user's own logs may have no marker with a version.
+    """
+    has_lists = isinstance(layout, ScenarioLayout) and layout.family.rules.lists_filters
+    if not has_lists or any(map(LIST_KEY.search, logs)):
+        return None
+    return codec._replace(encode=lambda value: without_lists(codec.encode(value)))
 
 
 def without_lists(data: Any) -> Any:

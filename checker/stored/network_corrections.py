@@ -20,12 +20,12 @@ from roamcheck.checker.counterexamples.traces.stored.recording import RecordedSt
 from roamcheck.checker.counterexamples.traces.trace import TraceStep
 from roamcheck.model.compiler.channels import with_payload
 from roamcheck.model.compiler.dialling import Dial, make_request, sends_of
-from roamcheck.model.compiler.moves import MOVE_SUFFIX
+from roamcheck.model.compiler.moves import MOVE_SUFFIX, NAMELESS
 from roamcheck.model.interface import Disabled, Model, State, Step, fire, step_input
 from roamcheck.nodes.sends import Close, Open
-from roamcheck.nodes.values.added_fields import without_unhashed
 lazy from roamcheck.spec.messages import Filters
 
+from .digests import without_unhashed
 lazy from .aodv_corrections import CORRECTION, former_aodv_state
 lazy from .scenario_traces import FILTERS_VERSION, LISTED_FILTERS
 
@@ -84,8 +84,11 @@ def had_label(step: Step, recorded: RecordedStep) -> bool:
     Moves used to share labels, and sets in a message were printed in hash order. That order also
     numbered the alternatives (`way`) of a handler that iterates over a set.
     """
-    if step.former_key is not None and step.former_key[0] == recorded.kind:
-        step = replace(step, action=recorded.kind, arguments=step.former_key[1])
+    # Every `partial` had the same action, and its position in place of its bound arguments.
+    if step.partial_move and recorded.kind == NAMELESS:
+        unbound = step.arguments[step.partial_move.bound :]
+        arguments = ("move", step.partial_move.position), *unbound
+        step = replace(step, action=NAMELESS, arguments=arguments)
     # An old label may lack `MOVE_SUFFIX` and the "move" argument, which were added to tell moves
     # apart.
     if step.action.removesuffix(MOVE_SUFFIX) != recorded.kind:

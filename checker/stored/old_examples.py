@@ -1,36 +1,17 @@
-"""Replay the failing runs that releases up to 0.3 stored with `search --database`.
+"""Read the failing runs that releases up to 0.3 stored with `search --database`.
 
-Each is a Hypothesis example: a record of random choices. It reproduces its run only if this file
-draws those choices in the same order, so the draws must not change. Those releases searched in
-stages. Each stage ended at a new violation, and has a folder of its own.
+Those releases searched in stages. Each stage ended at a new violation, and has a folder of its own.
+A run on the state graph is a Hypothesis example: a record of random choices. A run on the user's
+own node objects is a seed, with the weights of the steps.
 """
 
 from __future__ import annotations
 
-from bisect import bisect
-from collections.abc import Iterable, Iterator
-from contextlib import suppress
-from functools import partial
-from itertools import accumulate, count, cycle, takewhile
+from collections.abc import Callable, Iterable, Iterator
+from itertools import count, cycle, takewhile
 from pathlib import Path
-from random import Random
-from unittest import SkipTest
 
-from hypothesis import Phase
-from hypothesis import strategies as st
 from hypothesis.database import DirectoryBasedExampleDatabase, ExampleDatabase
-from hypothesis.errors import Unsatisfiable
-
-from roamcheck.checker.executions.paths import SampledRun
-from roamcheck.checker.hunts.sampling.hypothesis_calls import (
-    draw_item,
-    nestable_given,
-    quiet_settings,
-)
-from roamcheck.checker.hunts.sampling.random_walks import weight_groups
-from roamcheck.checker.hunts.sampling.sampler import Sampler
-from roamcheck.checker.hunts.sampling.weights import LazyWeights, Periods, constant
-lazy from roamcheck.checker.hunts.sampling.live_runs import LiveRuns
 
 WEIGHTS = (1, 4, 16, 64, 0)  # 0: taken only when nothing else is enabled
 # A run on the user's own node objects is stored as this many bits, one per byte, and then its seed.
@@ -71,68 +52,22 @@ class StageDatabase(ExampleDatabase):
         self.files.delete(stored_key(key), value)
 
 
-class EndStage(KeyboardInterrupt):
-    """Ends a Hypothesis test at once. An ordinary failure would be rerun and explained first."""
-
-
-def retry_old_examples(folder: Path, sampler: Sampler, live: LiveRuns | None) -> None:
-    """Replay the stored examples, and delete those that no longer fail. Raises StopSampling."""
-    for database in stages(folder):
-        retry_on_graph(database, sampler)
-    if live is not None:
-        for database in stages(folder / "live"):
-            retry_on_live_objects(database, live)
-
-
 def stages(folder: Path) -> Iterator[StageDatabase]:
     folders = (folder / f"round-{number}" for number in count(1))
     return map(StageDatabase, takewhile(Path.is_dir, folders))
 
 
-def retry_on_live_objects(database: StageDatabase, live: LiveRuns) -> None:
-    def weigh(run: bytes, rng: Random) -> Periods:
-        bits = cycle(run[:WEIGHT_BITS])
-        weights = (WEIGHTS_BY_BITS[4 * bit + 2 * next(bits) + next(bits)] for bit in bits)
-        return constant(LazyWeights(weight_groups(live.model, rng.choice), partial(next, weights)))
-
-    for run in sorted(database.fetch(STORED_DIGEST)):
-        is_run = len(run) == WEIGHT_BITS + SEED_BYTES and max(run[:WEIGHT_BITS]) <= 1
-        if is_run and live.sample(int.from_bytes(run), partial(weigh, run)):
-            return
-        database.delete(STORED_DIGEST, run)
+def retry_live_runs(folder: Path, fails: Callable[[int, bytes], bool]) -> None:
+    """Call `fails(seed, run)` on each stage's runs until one fails, and delete those that pass."""
+    for database in stages(folder / "live"):
+        for run in sorted(database.fetch(STORED_DIGEST)):
+            is_run = len(run) == WEIGHT_BITS + SEED_BYTES and max(run[:WEIGHT_BITS]) <= 1
+            if is_run and fails(int.from_bytes(run), run):
+                break
+            database.delete(STORED_DIGEST, run)
 
 
-def retry_on_graph(database: StageDatabase, sampler: Sampler) -> None:
-    @st.composite
-    def runs(draw: st.DrawFn) -> SampledRun:
-        return sampler.add(draw_run, draw, sampler)
-
-    @quiet_settings(sampler.examples, [Phase.reuse], database)
-    @nestable_given(runs())
-    def retry(run: SampledRun) -> None:
-        if run.violations:
-            raise EndStage
-
-    # Hypothesis raises SkipTest or Unsatisfiable if no stored example fits the model.
-    with suppress(EndStage, SkipTest, Unsatisfiable):
-        retry()
-
-
-def draw_run(draw: st.DrawFn, sampler: Sampler) -> SampledRun:
-    """Return a run whose step weights, and whose step in each state, are drawn by Hypothesis."""
-    model = sampler.model
-    run = SampledRun(
-        sampler.graph, sampler.pending, draw_item(draw, range(len(model.initial_states)))
-    )
-    groups = weight_groups(model, partial(draw_item, draw))
-    by_step = LazyWeights(groups, partial(draw_item, draw, WEIGHTS))
-    # Keep the old order of draws: a model without handlers draws all weights up front, and none if
-    # it has only one group of steps.
-    if not model.semantics.runs_handlers:
-        kinds = dict.fromkeys(groups)
-        by_step.by_group = {kind: by_step.draw() if len(kinds) > 1 else 1 for kind in kinds}
-    while len(run.steps) < sampler.max_steps and (choices := run.choices()):
-        weights = [int(by_step[step]) for step, _ in choices]
-        sums = [*accumulate(weights if any(weights) else [1] * len(choices))]
-        run.take(*choices[bisect(sums, draw_item(draw, range(sums[-1])))])
-    return run
+def step_weights(run: bytes) -> Iterator[int]:
+    """Return the endless sequence of weights that a stored run on node objects gives its steps."""
+    bits = cycle(run[:WEIGHT_BITS])
+    return (WEIGHTS_BY_BITS[4 * bit + 2 * next(bits) + next(bits)] for bit in bits)

@@ -262,7 +262,7 @@ class NodePresenter(Presenter):
         moment = "at rest: " if "when" in arguments else ""
         if not bound:  # a move that is a function
             return moment + step.action.replace("_", " ")
-        if moment or step.step.former_key:  # a `partial`
+        if moment or step.step.partial_move:
             return f"{moment}{step.action.removesuffix(MOVE_SUFFIX)}({', '.join(bound)})"
         if step.action == "walk":
             parts = [

@@ -5,13 +5,10 @@ Neither strategy learns from earlier runs.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Sequence
 from functools import partial
 from random import Random
 
-from roamcheck.model.interface import Model
-
-from .weights import LazyWeights, Periods, Weigh, constant
+from .weights import LazyWeights, Periods, Weigh, constant, weight_groups
 lazy from .strategy import Runs
 
 
@@ -44,16 +41,3 @@ def sample_forever(runs: Runs, seed: int, weigh: Weigh) -> None:
 def swarm_weight(rng: Random) -> float:
     """Return a random weight: 0 with probability 1/4, otherwise log-uniform from 1/16 to 16."""
     return 0.0 if rng.random() < 0.25 else 4.0 ** rng.uniform(-2, 2)
-
-
-def weight_groups(model: Model, choose: Callable[[Sequence[bool]], bool]) -> Sequence[Hashable]:
-    """Return, for each step, the group whose weight it shares during one run.
-
-    The bundled protocols (scenarios) group steps by action. In most runs of a user's network, each
-    step has its own weight, which makes single links and timers slow or fast. `choose` decides that
-    for each run.
-    """
-    # Three in four runs of a network weight each step.
-    if model.is_scenario or not choose((True, True, True, False)):
-        return [step.action for step in model.steps]
-    return range(len(model.steps))

@@ -10,13 +10,12 @@ from __future__ import annotations
 from functools import cached_property
 from pathlib import Path
 
-lazy from roamcheck.checker.stored.old_examples import retry_old_examples
-
 from .live_runs import LiveRuns
 from .sampler import Sampler
 from .swarm import Planner
 from .weights import Weigh
 lazy from .hypothesis_calls import without_cache_folder
+lazy from .old_runs import retry_old_examples
 lazy from .stored_runs import StoredRuns
 
 

@@ -8,6 +8,8 @@ from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from itertools import accumulate
 from random import Random
 
+from roamcheck.model.interface import Model
+
 Weights = Mapping[int, float] | None  # by step; None if all are equally likely
 # The phases of a run, as (step count at which the phase ends, weights). The counts strictly rise.
 Periods = Iterator[tuple[int, Weights]]
@@ -32,6 +34,19 @@ class LazyWeights(dict[int, float]):
         if group not in self.by_group:
             self.by_group[group] = self.draw()
         return self.setdefault(step, self.by_group[group])
+
+
+def weight_groups(model: Model, choose: Callable[[Sequence[bool]], bool]) -> Sequence[Hashable]:
+    """Return, for each step, the group whose weight it shares during one run.
+
+    The bundled protocols (scenarios) group steps by action. In most runs of a user's network, each
+    step has its own weight, which makes single links and timers slow or fast. `choose` decides that
+    for each run.
+    """
+    # Three in four runs of a network weight each step.
+    if model.is_scenario or not choose((True, True, True, False)):
+        return [step.action for step in model.steps]
+    return range(len(model.steps))
 
 
 def constant(weights: Weights) -> Periods:

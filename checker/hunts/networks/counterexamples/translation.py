@@ -251,7 +251,7 @@ def compiled_labels(step: Step) -> list[Label]:
     places = [value for name, value in arguments if (name, value) != CUTTING]
     if AT_REST in arguments:
         return [] if CUTTING in arguments else [(ON_REST,)]
-    if step.former_key and step.kind.is_node_step:  # a run does not name the arguments of `settles`
+    if step.partial_move and step.kind.is_node_step:  # a run omits the arguments of `settles`
         return [(step.action,)]
     if step.action == "walk":  # the names tell a link that opens from one that closes
         places += [name for name, value in arguments if (name, value) != CUTTING]

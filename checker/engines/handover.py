@@ -1,12 +1,12 @@
 """Decide when a search should switch between the Python engine and the compiled engine.
 
-A search starts in the Python (*memoized*) engine, which has little overhead. It hands over to the
-compiled engine if the model looks large. That engine *hands back* if the levels of its
+A search starts in the Python engine (`memoized/`), which has little overhead. It hands over to the
+compiled engine if the model looks large. That engine hands the search back if the levels of its
 breadth-first search are too narrow to repay its fixed cost per level.
 
-The rules read no clock. They read only counts, at the thresholds. So a check gives the same output
-on every machine. The constants are near the points at which both engines need the same time for the
-models of `benchmarks/speed_cases.py`.
+The rules read no clock. They read only counts, at fixed numbers of states (`search.threshold`). So
+a check gives the same output on every machine. The constants are near the points at which both
+engines need the same time for the models of `benchmarks/speed_cases.py`.
 """
 
 from __future__ import annotations

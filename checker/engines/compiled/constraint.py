@@ -21,7 +21,7 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
     self-loops.
 
     `batch` must just have been expanded. Where possible, the constraint's result is cached by the
-    id of the step's effect (its *patch*). So most successors need not be built.
+    id of the step's memoized effect. So most successors need not be built.
     """
     candidates = search.candidates
     table = search.tables.constraints

@@ -39,9 +39,8 @@ VALUE_MASK = (1 << VALUE_BITS) - 1
 class SlotChanges(NamedTuple):
     """Parallel arrays that list how patches change the values of slots.
 
-    A *change* is what one patch (its `owner`) does to one slot, e.g. "append m to this channel".
-    A change may have several *transitions* from an old to a new value, e.g. [] -> [m] and [a] ->
-    [a, m].
+    A patch (the `owner`) makes one change to each slot that it touches, e.g. "append m to this
+    channel". That change may take several old values to new ones, e.g. [] -> [m] and [a] -> [a, m].
     """
 
     owner: I64  # [change]

@@ -1,9 +1,9 @@
 """Check the compiled engine's shortcuts against direct execution of every step (`--debug`).
 
 The engine memoizes a step's effect by the slots of its footprint, which is wrong if the step
-depends on anything else. A model may also give *hints* for partial-order reduction, and a wrong
-hint makes the reduction unsound. So in every state, the memo tables and the hints are compared with
-`fire`, which defines what a step does.
+depends on anything else. A model may also give `ReductionHints` for partial-order reduction, and a
+wrong hint makes the reduction unsound. So in every state, the memo tables and the hints are
+compared with `fire`, which defines what a step does.
 """
 
 from __future__ import annotations

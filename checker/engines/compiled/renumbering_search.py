@@ -7,8 +7,8 @@ still be far apart. So one step can have several successors.
 Native code finds one candidate for each enabled step. If its numbers changed, this module replaces
 it by all its normal forms.
 
-Each state records the *mapping* of old to new numbers that produced it, since the step alone does
-not identify the state. Counterexamples are replayed with exact numbers, and need no mappings.
+Each state records the mapping of old to new numbers that produced it, since the step alone does not
+identify the state. Counterexamples are replayed with exact numbers, and need no mappings.
 """
 
 from __future__ import annotations

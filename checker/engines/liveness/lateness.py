@@ -4,10 +4,10 @@ A property may have to hold within a deadline after the last *disturbance*: a st
 model sets no time, such as a move or a fault. Time passes only in *tick* steps, and no state
 records the time since a disturbance.
 
-So that time is computed from the graph. A state can be *overdue* exactly if some path into it has
-no disturbance and takes longer than the deadline. The path may start anywhere, since every state is
-reachable. One pass in topological order finds the longest such path into each state, however long
-the deadline is.
+So that time is computed from the graph. A state can be reached after the deadline exactly if some
+path into it has no disturbance and takes longer than the deadline. The path may start anywhere,
+since every state is reachable. One pass in topological order finds the longest such path into each
+state, however long the deadline is.
 
 The deadline need not be a multiple of the tick. The model's time bounds are inclusive and whole
 ticks, so the longest path also takes whole ticks in continuous time. Rounding the bounds outwards

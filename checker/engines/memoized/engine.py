@@ -263,7 +263,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         """
         if self.seeks_early_lasso:
             self.seeks_early_lasso = False
-            if self.lookout.look_at_all(self):
+            if self.early_cycles.check_expanded(self):
                 raise StopSearch
         self.threshold = self.on_threshold(self)
         if self.threshold is None:

@@ -1,8 +1,8 @@
 """Cache the results of state predicates, such as invariants, during a search.
 
 A predicate often reads only a part of a value, such as one field of a node. A *projection* extracts
-that part, and values with equal projections form a *class*. Results are keyed by classes rather
-than by value ids, so that many states share one result.
+that part, and values with equal projections form an *equivalence class*. Results are keyed by
+classes rather than by value ids, so that many states share one result.
 """
 
 from __future__ import annotations

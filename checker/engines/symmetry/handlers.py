@@ -4,8 +4,8 @@ Symmetry reduction visits only one of the states that differ by a renaming of no
 favours one name could go unnoticed. Each new input is therefore also run under all its renamings,
 and the results are compared. An exception is a result like any other.
 
-This covers handlers, the `timers` and `actions` queries, and *function moves*: moves of the
-environment that the user has written as functions.
+This covers handlers, the `timers` and `actions` queries, and the moves of the environment that the
+user has written as functions.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from .orbits import Equivariance, asymmetry, shortened
 from .renaming import ObjectRenamer, Swap
 from .structure import UNIFORM_HINT, Automorphism, move_text
 
-MoveCall = tuple[Callable[[Any], object], object]  # a function move, and its argument
+MoveCall = tuple[Callable[[Any], object], object]  # the function of a move, and its argument
 
 
 class SymmetricCompiler(NetworkCompiler):
@@ -219,7 +219,7 @@ class QueryCheck(Equivariance):
 
 
 class MoveCheck(Equivariance):
-    """Verifies that a function move and its counterpart under a swap make matching changes."""
+    """Verifies that a move's function and its counterpart under a swap make matching changes."""
 
     def __init__(self, compiler: SymmetricCompiler) -> None:
         super().__init__([*compiler.automorphisms])

@@ -3,10 +3,10 @@
 Symmetry reduction needs this. Each predicate is wrapped, so that it tests whether all inputs in the
 orbit of a new input give the same result.
 
-Testing every input would be slow. So values that look the same to the predicates form a *class*,
-and each combination of classes is tested once. This assumes that two values which look the same
-still do after a renaming. If they do not, the model is rebuilt, and that property is tested without
-classes.
+Testing every input would be slow. So values that look the same to the predicates form an
+*equivalence class*, and each combination of classes is tested once. This assumes that two values
+which look the same still do after a renaming. If they do not, the model is rebuilt, and that
+property is tested without classes.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@ The table is split into shards, which can spill to disk. The search inserts the 
 whole batch of states at once. New states must get consecutive ids in the order of the candidates.
 
 If all shards are in memory, one thread simply inserts in that order. Otherwise the spilled shards
-are loaded one at a time, which breaks the order. So a new state first gets a *provisional* id, from
+are loaded one at a time, which breaks the order. So a new state first gets a provisional id, from
 the position of its earliest candidate. A last pass makes the ids consecutive.
 
 The native code is in `native/kernels/visited.pxi`.

@@ -6,7 +6,7 @@ things save work:
 * After a step, only the invariants that read a changed slot are checked.
 * Predicates that read the same slots are looked up together, as one bundle.
 * A predicate on several slots often uses only part of a value, such as one field. Values that agree
-  on the used parts form a *class*, and share their cached results.
+  on the used parts form an *equivalence class*, and share their cached results.
 
 The kernels in `native/kernels/predicates.pxi` make the lookups.
 """

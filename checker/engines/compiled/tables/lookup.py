@@ -1,6 +1,6 @@
 """A trie that maps the inputs of steps and predicates, as value ids, to their cached results.
 
-Python code fills the trie, which is a dict. The kernels read array copies of it, called *views*.
+Python code fills the trie, which is a dict. The kernels read copies of it in arrays.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Store the effects of steps as integer tables, which the native search code applies to states.
 
 A step appends to a channel without reading it, so one patch must work for any contents of that
-channel. It therefore refers to a lookup table (a *trie node*) from old contents to new contents.
-Spending from a budget, such as the number of faults left, works in the same way.
+channel. It therefore refers to a node of the trie in `lookup.py`, which maps old contents to new
+contents. Spending from a budget, such as the number of faults left, works in the same way.
 """
 
 from __future__ import annotations

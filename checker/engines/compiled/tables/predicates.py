@@ -78,10 +78,10 @@ class BatchFunction:
 class BatchPredicates:
     """Evaluates predicates on arrays of states, and caches the results across batches.
 
-    A *class* is a set of a slot's values that a predicate cannot tell apart. Results are looked up
-    by class in a dense table. If an entry is missing, or the table would be too large, the
-    `PredicateMemo` evaluates one state per combination of classes. `lock` is held while user code
-    may run.
+    The values of a slot that a predicate cannot tell apart form an *equivalence class*. Results are
+    looked up by class in a dense table. If an entry is missing, or the table would be too large,
+    the `PredicateMemo` evaluates one state per combination of classes. `lock` is held while user
+    code may run.
     """
 
     def __init__(self, memos: PredicateMemos, lock: Lock | None = None) -> None:

@@ -2,7 +2,7 @@
 
 States that differ only in the sizes of their numbers can count as one, if each is rewritten to a
 normal form. A `Renumbering` defines these forms, and a state may have several. Each form comes from
-a *mapping* of old numbers to new ones.
+a mapping of old numbers to new ones.
 
 The mappings depend only on which numbers a state holds, and few such sets occur. So the mappings
 are cached by that set, as a bit mask. The result of applying a mapping to a value is cached too.

@@ -63,9 +63,9 @@ class Accesses(NamedTuple):
 class AccessTable:
     """A cache of the slot accesses that one step makes before its handler runs.
 
-    They depend only on the *gates*, which are up to three slots: the step's budget, its input
-    channel, and the slot that `selector` reads. `selector` computes which slots the step may use. A
-    `row` is a state, given as indices into `values`.
+    They depend only on the slots that the step tests first, at most three: the step's budget, its
+    input channel, and the slot that `selector` reads. `selector` computes which slots the step may
+    use. A `row` is a state, given as indices into `values`.
     """
 
     def __init__(self, model: Model, step: Step, values: Sequence[Value]) -> None:
@@ -74,11 +74,11 @@ class AccessTable:
         self.values = values
         self.selector = model.hints.dynamic_footprints.get((step.action, step.arguments))
         # `cost` and `selector` each pair a slot with a function of its value.
-        gates = [gate[0] for gate in (step.cost, self.selector) if gate is not None]
+        tested_slots = [test[0] for test in (step.cost, self.selector) if test is not None]
         if step.footprint.takes is not None:
-            gates.append(step.footprint.takes)
-        self.project = projection(tuple(gates))
-        self.cache: dict[Hashable, Accesses] = {}  # by the value ids of the gates
+            tested_slots.append(step.footprint.takes)
+        self.project = projection(tuple(tested_slots))
+        self.cache: dict[Hashable, Accesses] = {}  # by the value ids of the tested slots
 
     def look_up(self, row: Row) -> Accesses:
         if (accesses := self.cache.get(key := self.project(row))) is None:
@@ -94,9 +94,9 @@ class AccessTable:
         """
         reads = set()
         footprint = self.step.footprint
-        for gate in (self.step.cost, self.selector):
-            if gate is not None:
-                slot, evaluate = gate
+        for test in (self.step.cost, self.selector):
+            if test is not None:
+                slot, evaluate = test
                 reads.add(slot)
                 if isinstance(result := evaluate(self.values[row[slot]]), Disabled):
                     return Accesses(access(READ, reads))
@@ -120,8 +120,8 @@ class AccessTable:
 class Visibility:
     """Makes two steps conflict if both change something that one invariant or goal reads.
 
-    Each predicate gets an imaginary *pseudo slot*, which every such step is taken to write. Writes
-    conflict, so every order of those steps is explored.
+    Each predicate gets an auxiliary slot, which no state holds. Every such step is taken to write
+    that slot. Writes conflict, so every order of those steps is explored.
     """
 
     def __init__(
@@ -132,7 +132,7 @@ class Visibility:
         self.memos = [memos[predicate] for predicate in predicates]
         # The predicates that may read further slots in states not yet seen.
         self.lazy = [memo for memo in self.memos if memo.unread]
-        # (slot, old value id, new value id) -> a mask of the writes to pseudo slots.
+        # (slot, old value id, new value id) -> a mask of the writes to auxiliary slots.
         self.changes = cache(self.find_changes)
 
     def learn_reads(self, row: Row) -> bool:
@@ -150,17 +150,17 @@ class Visibility:
         return has_grown
 
     def find_changes(self, slot: Slot, before: int, after: int) -> int:
-        """Return the writes to pseudo slots when `slot` changes from value id `before` to `after`.
+        """Return the writes to auxiliary slots when `slot` goes from value id `before` to `after`.
 
-        The pseudo slots are numbered after the real slots. `classes` gives equal numbers to the
+        The auxiliary slots are numbered after the real slots. `classes` gives equal numbers to the
         values that a predicate cannot tell apart.
         """
         # Count every change of a FIFO channel as visible. Otherwise a step's accesses would depend
         # on the channel's contents, which it may never read, and the reduction would be unsound.
         is_fifo = self.slots[slot].append is extend
         observers = (
-            pseudo_slot
-            for pseudo_slot, memo in enumerate(self.memos, len(self.slots))
+            auxiliary_slot
+            for auxiliary_slot, memo in enumerate(self.memos, len(self.slots))
             for observed, classes in memo.columns
             if observed == slot and (is_fifo or classes[before] != classes[after])
         )

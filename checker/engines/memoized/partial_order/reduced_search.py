@@ -1,13 +1,13 @@
 """Search breadth first with partial-order reduction, repeating the search until it is sound.
 
-Which steps depend on each other is learned while searching. A search (*pass*) that learns a new
-dependency may already have postponed a step wrongly. So it counts as incomplete, and another pass
-follows if the limits allow.
+Which steps depend on each other is learned while searching. A pass over the states that learns a
+new dependency may already have postponed a step wrongly. So it counts as incomplete, and another
+pass follows if the limits allow.
 
 The cycle proviso keeps a step from being postponed forever only if the state space is finite. A
 timer that counts up closes no cycle, and a pass may follow it alone without end. No search can tell
-that from a long finite run. So a *deep* pass pauses from time to time, and its caller lets the
-unreduced search go on.
+that from a long finite run. So a pass that is deeper than `DEEP_LEVELS` pauses from time to time,
+and its caller lets the unreduced search go on.
 """
 
 from __future__ import annotations

@@ -163,7 +163,7 @@ class FunctionGuards(Guards):
         outer = ACTIVE.value
         ACTIVE.value = self
         try:
-            if is_sampled or not shared.traits.is_predictable:
+            if is_sampled or not shared.traits.is_known_pure:
                 result = self.run(partial(function, *arguments), partial(self.refuse, where))
             else:
                 result = function(*arguments)
@@ -240,7 +240,7 @@ class FunctionGuards(Guards):
         yield from self.observed_warnings()
         yield from sample_warnings(self.sampled_sets, self.unsettled_sets)
         yield from self.order_holes()
-        if not self.shared.traits.is_predictable:
+        if not self.shared.traits.is_known_pure:
             yield from self.hidden_uses()
 
     def used_library_code(self) -> list[Compiled]:

@@ -246,7 +246,7 @@ class SharedState:
         traits = self.traits
         has_no_mutators = issubclass(type(watch.target), tuple | frozenset | frozendict | CellType)
         needs_assignment = has_no_mutators or isinstance(watch, AttributeWatch)
-        if needs_assignment and traits.is_predictable and not traits.assigns:
+        if needs_assignment and traits.is_known_pure and not traits.assigns:
             self.inert.append(watch)
         elif watch.cost() <= self.budget and not is_boilerplate(watch):
             self.budget -= watch.cost()

@@ -94,7 +94,7 @@ class Sampling:
         if builder.system.network.converges_within is not None:  # an `Observer` keeps no time
             return None
         if memory.is_suitable is None:
-            memory.is_suitable = has_predictable_code(builder.lowering.nodes)
+            memory.is_suitable = has_known_pure_code(builder.lowering.nodes)
         if memory.layout is not sampler.model.layout:
             memory.layout = sampler.model.layout
             memory.lengths.clear()
@@ -131,7 +131,7 @@ class Memory:
     """The data that a search keeps when its model is rebuilt, so that it repeats little work."""
 
     sampling: Sampling = field(default_factory=Sampling)
-    is_suitable: bool | None = None  # the cached result of `has_predictable_code`
+    is_suitable: bool | None = None  # the cached result of `has_known_pure_code`
     layout: object = None  # the layout of the model to which `lengths` applies
     lengths: dict[int, int] = field(default_factory=dict)  # by seed: a passing run's length
     executors: dict[int, DirectExecutor] | None = None  # by `id` of the model; None: do not keep
@@ -161,14 +161,14 @@ def fails_to_start(model: Model) -> bool:
     return [step.action for step in model.steps] == ["start"]
 
 
-def has_predictable_code(classes: ClassNodes, serves_clocks: bool = False) -> bool:
+def has_known_pure_code(classes: ClassNodes, serves_clocks: bool = False) -> bool:
     """Return whether the handlers can safely run on live objects, without the guards.
 
     The caller must still listen for reads of a set's order.
     """
     shared = classes.guards.shared
     traits = shared.traits.with_served_clocks() if serves_clocks else shared.traits
-    if not traits.is_predictable or shared.harmless:
+    if not traits.is_known_pure or shared.harmless:
         return False
     has_stubs = any(stubs.patches for stubs in classes.stubs.values())
     tests_types = any(hole.code is Code.SET_TYPE for hole in classes.guards.order_holes())

@@ -467,4 +467,4 @@ def test_printing_into_a_shared_buffer_is_only_a_doubt(run, kind):
 def test_only_known_code_is_spared_the_slow_path(module, expression, is_cleared):
     cell = {"__name__": "__main__"}
     exec(f"{IMPORTS}{module}\ndef subject(): return {expression}", cell)
-    assert FunctionGuards([cell["subject"]], []).shared.traits.is_predictable == is_cleared
+    assert FunctionGuards([cell["subject"]], []).shared.traits.is_known_pure == is_cleared

@@ -29,9 +29,9 @@ def repeats_every_call(guards):
         ("class Mode(enum.StrEnum): A = 'a'", "Mode.A"),
     ],
 )
-def test_subclasses_and_enums_are_predictable(module, statement):
+def test_subclasses_and_enums_are_known_pure(module, statement):
     guards = guards_of(module, statement)
-    assert guards.shared.traits.is_predictable
+    assert guards.shared.traits.is_known_pure
     assert not repeats_every_call(guards)
 
 
@@ -53,7 +53,7 @@ def test_subclasses_and_enums_are_predictable(module, statement):
 )
 def test_harmless_constructs_keep_the_hook_but_not_the_second_run(module, statement):
     guards = guards_of(module, statement)
-    assert not guards.shared.traits.is_predictable
+    assert not guards.shared.traits.is_known_pure
     assert not repeats_every_call(guards)
 
 

@@ -15,7 +15,7 @@ from roamcheck.model.network import Network
 from roamcheck.nodes.analysis.bytecode import assigned_attributes
 from roamcheck.nodes.analysis.origins import location
 from roamcheck.nodes.class_node import Blueprint
-from roamcheck.nodes.guards.determinism import is_generated, is_predictable, is_pure_builtin
+from roamcheck.nodes.guards.determinism import is_generated, is_known_pure, is_pure_builtin
 from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.warning_codes import Code
 
@@ -26,8 +26,8 @@ def why_guarded(network: Network, guards: NetworkGuards, classes: ClassNodes | N
         return f"the model declares {min(network.harmless)} harmless"
     nodes = [node for each in network.initial_nodes() for node in each.values()]
     has_frozen = not all(isinstance(node, Blueprint) for node in nodes)
-    if has_frozen and not guards.steps.shared.traits.is_predictable:
-        return f"a frozen node or a move uses {unpredictable_use(guards.steps.shared.scan)}"
+    if has_frozen and not guards.steps.shared.traits.is_known_pure:
+        return f"a frozen node or a move uses {possibly_impure_use(guards.steps.shared.scan)}"
     if classes is not None and (place := class_change(classes)):  # only a snapshot reports that
         return f"a node may change its class in the function at {place}"
     # A check gives a node subclasses of sets, so a failure on live nodes might not replay.
@@ -48,17 +48,17 @@ def class_change(classes: ClassNodes) -> str | None:
     return None
 
 
-def unpredictable_use(scan: Scan) -> str:
+def possibly_impure_use(scan: Scan) -> str:
     for code, namespace in scan.code.values():
         for instruction in () if is_generated(code) else dis.get_instructions(code):
             name = instruction.argval
             if instruction.opname != "LOAD_GLOBAL":
                 is_known = instruction.opname != "IMPORT_NAME"
             elif name in namespace:
-                is_known = is_predictable(namespace[name])
+                is_known = is_known_pure(namespace[name])
             else:
                 is_known = is_pure_builtin(name)
             if not is_known and instruction.positions is not None:
                 return f"{name} at {location(code, instruction.positions.lineno)}"
-    unknown = (path for path, value in scan.variables if not is_predictable(value))
+    unknown = (path for path, value in scan.variables if not is_known_pure(value))
     return next(unknown, "an object of a library")

@@ -3,7 +3,7 @@
 Chance decides a random draw. The scheduler decides everything else, such as `choose` and the order
 of a set, and knows all earlier draws. The order of the choices matters: a jammer that picks its
 channel before the radio draws one loses in the end, and a jammer that picks afterwards wins. So the
-choices of an action form a game tree. A *way* is a path from the tree's root to an outcome.
+choices of an action form a game tree, in which a `ChoicePath` leads from the root to an outcome.
 
 Whatever is not recorded is left to the scheduler, which cannot make a property hold.
 """
@@ -37,39 +37,39 @@ class Fork(NamedTuple):
     options: frozenset[Tree]
 
 
-type Way = tuple[tuple[Choice, int], ...]  # each choice, with the option taken
+type ChoicePath = tuple[tuple[Choice, int], ...]  # each choice, with the option taken
 # The outcomes and forks among which the scheduler picks. The empty tree defers the event.
 type Tree = frozenset[Hashable]
-NO_CHOICE: tuple[Way, ...] = ((),)
+NO_CHOICE: tuple[ChoicePath, ...] = ((),)
 
 
 class Reached(tuple[Any, Any]):
-    """A handler's outcome, a pair of a state and sends, with the `ways` that lead to it."""
+    """A handler's outcome, a pair of a state and sends, with the `paths` that lead to it."""
 
-    ways: tuple[Way, ...]
+    paths: tuple[ChoicePath, ...]
 
 
-def reached(outcome: tuple[Any, Any], ways: Iterable[Way]) -> Reached:
+def reached(outcome: tuple[Any, Any], paths: Iterable[ChoicePath]) -> Reached:
     result = Reached(outcome)
-    result.ways = (*ways,) or NO_CHOICE
+    result.paths = (*paths,) or NO_CHOICE
     return result
 
 
-def extended(ways: tuple[Way, ...], outcome: tuple[Any, Any]) -> tuple[Way, ...]:
-    """Return the ways that take one of `ways`, and then lead a further handler to `outcome`."""
+def extended(paths: tuple[ChoicePath, ...], outcome: tuple[Any, Any]) -> tuple[ChoicePath, ...]:
+    """Return the paths that take one of `paths`, and then lead a further handler to `outcome`."""
     if type(outcome) is not Reached:
-        return ways
-    return tuple(first + second for first in ways for second in outcome.ways)
+        return paths
+    return tuple(first + second for first in paths for second in outcome.paths)
 
 
-def tree_of(ways: Iterable[tuple[Way, Hashable]]) -> Tree:
-    """Return the tree of these ways, each with its outcome. An option without a way defers."""
+def tree_of(paths: Iterable[tuple[ChoicePath, Hashable]]) -> Tree:
+    """Return the tree of these paths, each with its outcome. An option without a path defers."""
     outcomes = []
-    rests = defaultdict[Choice, dict[int, list[tuple[Way, Hashable]]]](dict)
-    for way, outcome in ways:
-        if way:
-            choice, option = way[0]
-            rests[choice].setdefault(option, []).append((way[1:], outcome))
+    rests = defaultdict[Choice, dict[int, list[tuple[ChoicePath, Hashable]]]](dict)
+    for path, outcome in paths:
+        if path:
+            choice, option = path[0]
+            rests[choice].setdefault(option, []).append((path[1:], outcome))
         else:
             outcomes.append(outcome)
     for choice, by_option in rests.items():

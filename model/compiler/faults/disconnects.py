@@ -80,7 +80,7 @@ def cut_outcomes(
                 if (k := known.get(effect_key(outcome))) is None:
                     outcomes.append(outcome)
                 else:
-                    outcomes[k] = outcomes[k]._replace(ways=outcomes[k].ways + outcome.ways)
+                    outcomes[k] = outcomes[k]._replace(paths=outcomes[k].paths + outcome.paths)
         except HandlerError as error:  # the first order is still possible
             outcomes.append(Outcome(slots, {}, error=error))
     yield from outcomes

@@ -1,5 +1,9 @@
 """Run unmodified asyncio programs as the nodes of a checked network.
 
+This is model checking of the implementation itself, as in VeriSoft and MoDist: a state is reached
+again by replaying its inputs. Unlike those stateless checkers, ours also reads the programs'
+objects, so that it can recognize a state that it has seen.
+
 `runtime/` runs one program on virtual sockets and a virtual clock. `live/` executes one run of
 several programs, and `searches/` chooses the runs. `model/`, `audit/`, `diagnosis/` and `wording/`
 support the checker's search of all states, which reaches them only through `plugin.py`. The package

@@ -5,9 +5,9 @@ OpenSSL and the like get random bytes directly from the operating system. Compar
 find such a call: a private key cannot be read, and two runs differ only once the public key is
 sent, perhaps steps later.
 
-So the call is found by experiment. Each function that leads to compiled code is a *suspect*. One
-run records what the suspects return. In further runs some suspects are *pinned*: they return the
-recorded results. A minimal set whose pinning makes the runs agree is the cause. This also shows
+So the call is found by experiment. Each function that leads to compiled code is a suspect. One run
+records what the suspects return. In further runs some suspects are stubbed: they return the
+recorded results. A minimal set whose stubbing makes the runs agree is the cause. This also shows
 that stubs for those functions would take effect.
 """
 
@@ -139,7 +139,7 @@ class Suspect:
 
         return record
 
-    def pinned(self) -> Callable[..., Any]:
+    def replayer(self) -> Callable[..., Any]:
         """Return a stub that gives the recorded results again."""
         results = iter(self.results)
         return lambda *_, **__: next(results, None)
@@ -155,11 +155,11 @@ def compiled_draws(kind: type[Node], run: Callable[[], object]) -> list[Suspect]
         try:
             with Stubs(kind, References(), stubs):
                 return run()
-        except ModelError:  # for example, a pinned object is used up and an earlier step fails
+        except ModelError:  # for example, a recorded object is used up and an earlier step fails
             return object()
 
-    def agrees(pinned: Sequence[Suspect]) -> bool:
-        outcomes = (outcome({s.path: s.pinned() for s in pinned}) for _ in range(CONFIRMATIONS))
+    def agrees(stubbed: Sequence[Suspect]) -> bool:
+        outcomes = (outcome({s.path: s.replayer() for s in stubbed}) for _ in range(CONFIRMATIONS))
         return all(each == recorded for each in outcomes)
 
     suspects = sorted(suspects_in(kind, partial(outcome, {})), key=lambda s: not s.known_stub)
@@ -167,8 +167,8 @@ def compiled_draws(kind: type[Node], run: Callable[[], object]) -> list[Suspect]
     if not suspects:
         return []
     recorded = outcome({each.path: each.recording() for each in suspects})
-    # Try small sets first: pinning a function that returns a stateful object, such as a cipher, can
-    # make a trial fail.
+    # Try small sets first: stubbing a function that returns a stateful object, such as a cipher,
+    # can make a trial fail.
     trials = [[each for each in suspects if each.known_stub]]
     trials += [[each] for each in suspects]
     trials += [suspects[:count] for count in range(2, len(suspects) + 1)]
@@ -199,7 +199,7 @@ def suspects_in(kind: type[Node], run: Callable[[], object]) -> list[Suspect]:
     suspects: dict[str, Suspect] = {}
     for suspect in filter(None, found):
         with suppress(ModelError):  # skip what cannot be stubbed, such as an immutable class
-            Stubs(kind, References(), {suspect.path: suspect.pinned()})
+            Stubs(kind, References(), {suspect.path: suspect.replayer()})
             suspects.setdefault(suspect.path, suspect)
     return [suspect for path, suspect in suspects.items() if path not in kind.stubs]
 
@@ -219,7 +219,7 @@ def library_entry(kind: type[Node], frame: FrameType) -> Suspect | None:
     """Return the outermost call of the library that is running in `frame`, or None.
 
     The walk up the stack stops early at a coroutine, generator or dunder method, since those cannot
-    be pinned.
+    be stubbed.
     """
     if origin_of(frame.f_globals) is not Origin.LIBRARY:
         return None
@@ -228,7 +228,7 @@ def library_entry(kind: type[Node], frame: FrameType) -> Suspect | None:
     caller = frame
     while top_level(module_of(caller)) == package and caller.f_back is not None:
         code = caller.f_code
-        # Pinning the result of a coroutine or of `__init__` would not repeat its effects.
+        # Stubbing the result of a coroutine or of `__init__` would not repeat its effects.
         if code.co_flags & SUSPENDS or code.co_name.startswith("__"):
             break
         entry, caller = caller, caller.f_back

@@ -2,9 +2,8 @@
 
 A step may reply and then save, even with an `await` between the two, since `drain` need not
 suspend. A real crash could come between them. So `model/compiler/faults/cuts.py` asks for a *cut*
-step, and crashes the node afterwards. The search tries each *moment* for the cut: just before or
-just after each lasting effect. Those effects are sends, disk writes and *notes* (messages to
-monitors).
+step, and crashes the node afterwards. The search tries each moment for the cut: just before or just
+after each lasting effect. Those effects are sends, disk writes and *notes* (messages to monitors).
 
 An exception cannot stop the step at that moment: tasks would catch it, and `finally` blocks would
 run, which a real crash skips. So the step runs to its end. Then its attributes, globals, files and

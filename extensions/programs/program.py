@@ -188,7 +188,7 @@ class Program(Node):
         A monitor is a node that records history for the properties. A reading refers to this
         program's clock, and so cannot leave it.
         """
-        if self._loop.clock.readings.is_exposed:  # otherwise the program has no reading
+        if self._loop.clock.readings.has_given_stand_in:  # otherwise the program has no reading
             word = handler_effects("note").unguarded(with_plain_numbers, word)
         # Count a date as used here, since what the monitor does with it is not watched.
         if (watch := WATCH.value) is not None and holds_date(word, in_objects=True):

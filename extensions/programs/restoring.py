@@ -4,11 +4,11 @@ The search stores only a state's *form*, a frozen value for comparison. To get a
 repeats the inputs from `__init__` on. So each state has a `Derivation`: the previous state, the
 handler call, and the choices made.
 
-That is slow, so the program that a step leaves behind is kept as a *spare*. Restoring starts from
-the nearest spare. Each garbage collection discards all spares, which bounds their memory and keeps
+That is slow, so the program that a step leaves behind is cached. Restoring starts from the nearest
+cached copy. Each garbage collection discards all cached copies, which bounds their memory and keeps
 finalizers from affecting results.
 
-A spare may have reached its state by different inputs than the recorded ones. This *mixing* of
+A cached copy may have reached its state by different inputs than the recorded ones. This mixing of
 histories is safe while the form has everything that matters. Once a node uses something else, such
 as the absolute time, its mixing stops and the step runs again. If mixing may have made two runs of
 a step differ, the search restarts without it.
@@ -57,10 +57,10 @@ from .sealing import public_name
 lazy from .compiled_draws import compiled_draws, refusal
 
 MANY_INPUTS = 30  # a history of this many inputs is not rerun just to show a step's choices
-MAX_SEARCHED = 256  # the most states searched for a spare; cheaper than to repeat one input
+MAX_SEARCHED = 256  # the most states searched for a cached copy; cheaper than to repeat one input
 
 
-class Spare(NamedTuple):
+class CachedCopy(NamedTuple):
     """A live node that nobody uses, and the number of garbage collections before it was made."""
 
     node: weakref.ref[Node]  # `COPIES` holds it until the next collection
@@ -70,11 +70,11 @@ class Spare(NamedTuple):
 class RerunState(LocalState):
     history = "", ""  # if compared by history: its digests with and without the order of dicts
     owner: ProgramTable
-    spares: list[Spare]
+    cached_copies: list[CachedCopy]
     depth: int  # the number of calls in its own history
-    # The known steps into this state, by previous state. A spare may come by any of them.
+    # The known steps into this state, by previous state. A cached copy may come by any of them.
     entries: dict[RerunState, Derivation]
-    caveats: object  # the state's `caveat_sources`, which a spare must match
+    caveats: object  # the state's `caveat_sources`, which a cached copy must match
 
     @override
     def restore(self, chooses_set_order: bool = False) -> Node:
@@ -89,7 +89,7 @@ class RerunState(LocalState):
     def nearest_copy(self, chooses_set_order: bool) -> tuple[Node, list[Derivation]]:
         """Return a program in an earlier state, and the steps that lead from there to this state.
 
-        Search backwards for a spare, breadth first. If there is none, follow the derivations.
+        Search backwards for a cached copy, breadth first. If there is none, follow the derivations.
         """
         paths: dict[RerunState, list[Derivation]] = {self: []}  # from each state to this one
         queue = deque([self])
@@ -113,28 +113,28 @@ class RerunState(LocalState):
 
     @override
     def ready_copy(self, chooses_set_order: bool) -> Node | None:
-        """Remove and return a spare, or None if garbage has been collected since it was made.
+        """Remove and return a cached copy, or None if garbage has been collected since it was made.
 
-        A collection may change a spare in ways that its form does not show. For example, the
+        A collection may change a cached copy in ways that its form does not show. For example, the
         garbage may have held the last other reference to one of the program's objects.
         """
-        if not self.spares:
+        if not self.cached_copies:
             return None
-        node, collections = self.spares.pop()
+        node, collections = self.cached_copies.pop()
         return node() if collections == count_collections() else None
 
-    def keep_spare(self, node: Node) -> None:
-        self.spares.append(Spare(weakref.ref(node), count_collections()))
+    def cache_copy(self, node: Node) -> None:
+        self.cached_copies.append(CachedCopy(weakref.ref(node), count_collections()))
 
     @override
     def peek(self, cached: object = None) -> Node:
-        """Return a program in this state, for the caller to read briefly. It stays a spare.
+        """Return a program in this state, for the caller to read briefly. It stays a cached copy.
 
         `cached` is ignored, since a garbage collection could have changed a program kept there.
         """
         with COPIES.uncollected():
             node = self.restore()
-            self.keep_spare(node)
+            self.cache_copy(node)
         return node
 
     @override
@@ -252,14 +252,14 @@ class ProgramTable(table.LocalStateTable):
         runner: type[ChoiceCall] = ProgramCall,
         is_warm: bool = False,
     ) -> Ran:
-        """Restore a node, run one step, and keep the resulting program as a spare.
+        """Restore a node, run one step, and keep the resulting program as a cached copy.
 
         Return the call's record and its result: a transition, a failure, or None if the call was
         deferred. The step is run again in these cases:
 
         * It changed a global of which the program had no copy yet.
         * It put into a set an object that was still hashed by its address.
-        * It may have noticed that its spare had another history.
+        * It may have noticed that its cached copy had another history.
         * A library read the clock to fill a cache that all copies share. Readings move the clock,
           so no later run would match. This rerun happens only once, with `is_warm` set.
         """
@@ -282,13 +282,15 @@ class ProgramTable(table.LocalStateTable):
             finally:
                 has_new_global = is_guarded and guards.finish_call(effects.node)
             if has_new_global:
-                self.drop_spares()  # a spare may be iterating over a container that was replaced
+                # A cached copy may be iterating over a container that was replaced.
+                self.drop_cached_copies()
                 return self.run(definition, derivation, is_guarded, runner)
-            # Freezing adds to `twins` each class whose instances need a constant hash from now on.
-            rehashed_classes = len(hashes.twins)
+            # Freezing adds to `subclasses` each class whose instances need a constant hash
+            # from now on.
+            rehashed_classes = len(hashes.subclasses)
             frozen = freeze_node(definition, effects.node, derivation.call) if is_handled else None
-            if self.stop_mixing_if_due(effects) or len(hashes.twins) != rehashed_classes:
-                self.drop_spares()
+            if self.stop_mixing_if_due(effects) or len(hashes.subclasses) != rehashed_classes:
+                self.drop_cached_copies()
                 return self.run(definition, derivation, is_guarded, runner)
             readings = precision.sealed_readings - earlier_readings
             may_be_cold = readings and is_guarded and not is_warm
@@ -298,18 +300,18 @@ class ProgramTable(table.LocalStateTable):
                 return effects, failure
             result = self.transition(effects, derivation, frozen)
             if isinstance(result.state, RerunState):
-                self.offer_spare(result.state, derivation, effects.node)
+                self.offer_to_cache(result.state, derivation, effects.node)
             return effects, result
 
-    def offer_spare(self, state: RerunState, way: Derivation, program: Node) -> None:
-        """Keep `program` as a spare for `state`, unless that would mix histories unsafely."""
+    def offer_to_cache(self, state: RerunState, way: Derivation, program: Node) -> None:
+        """Keep `program` as a cached copy for `state`, unless that would mix histories unsafely."""
         name = state.definition.name
         may_mix = self.mixes_histories.get(name, True)
         if way != state.derivation:
             if not may_mix or caveat_sources(program) != state.caveats:
                 return
             self.mixes_histories[name] = True
-        state.keep_spare(program)
+        state.cache_copy(program)
         if may_mix and isinstance(way.previous, RerunState):
             state.entries.setdefault(way.previous, way)
 
@@ -330,10 +332,10 @@ class ProgramTable(table.LocalStateTable):
                 state.entries.clear()
         return bool(has_mixed)
 
-    def drop_spares(self) -> None:
+    def drop_cached_copies(self) -> None:
         for state in self.states.values():
             if isinstance(state, RerunState):
-                state.spares.clear()
+                state.cached_copies.clear()
 
     @override
     def offer_for_trial(self, definition: NodeDefinition, way: Derivation, result: Result) -> None:
@@ -370,7 +372,7 @@ class ProgramTable(table.LocalStateTable):
             assert isinstance(state, RerunState)
             state.history = history
             state.owner = self
-            state.spares = []
+            state.cached_copies = []
             state.depth = way.previous.depth + 1 if isinstance(way.previous, RerunState) else 1
             state.entries = {}
             state.caveats = caveat_sources(program)
@@ -392,7 +394,8 @@ class ProgramTable(table.LocalStateTable):
             return
         if self.mixes_histories.get(definition.name):  # the runs may have had different histories
             cast(OwningGuards, definition.guards).restart_for_hidden_state()
-        self.drop_spares()  # rerun from the start, since an earlier step may have called `id`
+        # Rerun from the start, since an earlier step may have called `id`.
+        self.drop_cached_copies()
         with recording_addresses() as addresses:
             self.run(definition, derivation, is_guarded=False)
         if addresses:
@@ -417,7 +420,7 @@ class ProgramTable(table.LocalStateTable):
 
     def refuse_compiled_draws(self, definition: NodeDefinition, derivation: Derivation) -> None:
         def run_from_start() -> object:
-            self.drop_spares()
+            self.drop_cached_copies()
             effects, result = self.run(definition, derivation, is_guarded=False)
             return effects.widths, table.result_key(result)
 

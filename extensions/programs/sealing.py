@@ -7,7 +7,7 @@ differ from all later copies. So such a package is *sealed*:
 
 * All programs share the variables of its modules and classes. That is sound only if these are
   caches, which the verdict states as an assumption.
-* Its objects count as *unreadable*. A program that holds one is compared by the history of its
+* Its objects count as unreadable. A program that holds one is compared by the history of its
   inputs, and not by its data.
 * An object that other code keeps in a global, such as an engine with its pool, is real state. Each
   program gets its own version of it.

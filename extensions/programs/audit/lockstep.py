@@ -149,8 +149,8 @@ class ProgramLockstep(NetworkLockstep):
         inputs = inputs_of(live.history)
         key = snapshot, definition.arguments, inputs
         if key not in self.compared:
-            # `exposed` names the programs whose own code has read a stand-in from the clock.
-            if name in definition.precision.exposed:
+            # `stand_in_users` names the programs whose own code has read a stand-in from the clock.
+            if name in definition.precision.stand_in_users:
                 self.unrepeated.pop((name, inputs[1:]), None)  # drop the prefix of this history
                 self.unrepeated[name, inputs] = definition, live.history
             self.compared[key] = super().compare_object(name, live, snapshot)

@@ -4,9 +4,9 @@ The audit checks a search by comparing live programs, part by part, with the sea
 *reader* is a function that returns an object's hidden parts by name, such as a coroutine's
 variables. The names appear in the report of a difference. A class's `Shape` lists its readers.
 
-The search builds its states with the *freezer*, which has its own readers. The readers here are
-written independently, in order to test the freezer's. Only readers that define when two states are
-equal are shared, such as the one for a clock reading's distance from now.
+The search builds its states with the `Freezer` of `nodes/objects/`, which has its own readers. The
+readers here are written independently, in order to test the search's. Only readers that define when
+two states are equal are shared, such as the one for a clock reading's distance from now.
 
 Importing this module imports asyncio.
 """

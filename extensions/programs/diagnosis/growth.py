@@ -1,12 +1,12 @@
 """Find what grows without bound in an asyncio program, to explain why a search does not end.
 
-Several runs without faults are tried, each a `LongRun`. In each run, the timers of one program, the
-*leader*, fire first. In a *hasty* run they even fire before messages arrive. Each time a timer
-fires, a *round* ends.
+Several runs without faults are tried, each a `LongRun`. In each run, one program is the fastest:
+its timers fire first. In some runs they even fire before messages arrive. Each time a timer fires,
+a round ends.
 
-Every so many rounds, the numbers and lengths in each program are summed by *place*: an attribute of
-a class, or a variable of a function. A sum that keeps rising is reported. Attribute paths would not
-do, since in tasks and libraries they are obscure and keep changing.
+Every so many rounds, the numbers and lengths in each program are summed by the place that holds
+them: an attribute of a class, or a variable of a function. A sum that keeps rising is reported.
+Attribute paths would not do, since in tasks and libraries they are obscure and keep changing.
 
 An object whose state cannot be read, such as a C parser, also keeps states from repeating. A
 program that holds one is compared by its history: all its inputs so far.
@@ -162,7 +162,7 @@ class ProgramDiagnosis(RuntimeDiagnosis):
         nodes = [*next(iter(system.network.initial_nodes()))]
 
         def try_runs(model: Model) -> GrowingCycle | None:
-            """Try a run with each program as leader, then the hasty runs. Return the first growth.
+            """Try runs with each program as the fastest, and return the first growth.
 
             Nodes that are not programs are skipped. Garbage collection is postponed, since
             finalizers would change the programs being measured.
@@ -178,11 +178,11 @@ class ProgramDiagnosis(RuntimeDiagnosis):
             assert isinstance(merger.table, ProgramTable)
             merger.run_handler = merger.table.react_without_overlaps
             subjects = Subjects(system.network, model)
-            for is_hasty, leader in product((False, True), nodes):
+            for timers_first, fastest in product((False, True), nodes):
                 # A handler's exception ends only this run. The search will report it.
                 with COPIES.uncollected(), suppress(HandlerError):
-                    run = LongRun(model, leader, is_hasty, subjects)
-                    if leader in run.slots and (
+                    run = LongRun(model, fastest, timers_first, subjects)
+                    if fastest in run.slots and (
                         found := growing_cycle(run, deadline, counts_queues)
                     ):
                         return found
@@ -276,12 +276,12 @@ def growing_cycle(run: LongRun, deadline: Deadline, counts_queues: bool) -> Grow
         if number < MIN_SAMPLES:
             continue
         spacing = rounds - SAMPLED_ROUNDS[number - 2]
-        # The leader is blamed first, since its timers drive the run.
+        # The fastest program is blamed first, since its timers drive the run.
         causes = {
             name: cause_in(run.local_state(name), samples[name], spacing)
-            for name in sorted(run.active, key=lambda name: (name != run.leader, name))
+            for name in sorted(run.active, key=lambda name: (name != run.fastest, name))
         }
-        holder, cause = next((item for item in causes.items() if item[1]), (run.leader, None))
+        holder, cause = next((item for item in causes.items() if item[1]), (run.fastest, None))
         if cause is None and counts_queues and is_rising(lengths):
             cause = Cause("number of messages in flight")
         if cause is None:
@@ -312,14 +312,14 @@ def cycle_in_words(run: LongRun, holder: str, cause: Cause, has_pile_up: bool) -
         by_class.setdefault(type(run.program(name)), []).append(name)
     fixes = [(names[0], line) for names in by_class.values() for line in bounding_lines(run, names)]
     # If no timer fires, the clock may still advance by `tick` seconds at a time.
-    if not run.fired and (tick := run.program(run.leader).tick):
-        fixes.append((run.leader, f"clock_limit = {ROUNDS_TO_ALLOW * tick:g}"))
+    if not run.fired and (tick := run.program(run.fastest).tick):
+        fixes.append((run.fastest, f"clock_limit = {ROUNDS_TO_ALLOW * tick:g}"))
     if cause.ignorable and may_ignore(run, holder, cause.ignorable):
         fixes.append((holder, ignoring_line(run.program(holder), cause.ignorable)))
-    # In a hasty run, the leader's timers fired before deliveries, which may have caused the
-    # pile-up. `patient` forbids that order, so propose it first.
-    if run.is_hasty and has_pile_up and not run.program(run.leader).patient:
-        fixes.insert(0, (run.leader, "patient = True"))
+    # With `timers_first`, timers fired before deliveries, which may have caused the pile-up.
+    # `patient` forbids that order, so propose it first.
+    if run.timers_first and has_pile_up and not run.program(run.fastest).patient:
+        fixes.insert(0, (run.fastest, "patient = True"))
     classes = [type(run.program(name)).__name__ for name, _ in fixes]
     lines = [line for _, line in fixes]
     if len({*classes}) > 1:

@@ -10,8 +10,7 @@ from.
 
 A "timeout" step is anything that a program does without a message. It advances the clock to the
 next timer (under the name `CLOCK` or `PATIENT_CLOCK`), resumes a paused event loop, or runs an
-executor's job. A *tick* only lets time pass. A *view* is the data that the properties read of a
-node.
+executor's job. `views` holds the data that the properties read of each node.
 """
 
 from __future__ import annotations
@@ -41,17 +40,17 @@ STEPS_PER_ROUND = 16  # a round also ends after this many steps without a timer 
 
 
 class LongRun:
-    """One execution without faults, divided into *rounds* that each end when a timer fires.
+    """One execution without faults, divided into rounds that each end when a timer fires.
 
-    The timers of `leader` fire before other nodes' timers. If `is_hasty`, they also fire before
-    messages are delivered.
+    The timers of `fastest` fire before other nodes' timers. If `timers_first`, they also fire
+    before messages are delivered.
     """
 
-    def __init__(self, model: Model, leader: str, is_hasty: bool, subjects: Subjects) -> None:
+    def __init__(self, model: Model, fastest: str, timers_first: bool, subjects: Subjects) -> None:
         """Begin at the first initial state. The run never takes a fault or an optional move."""
         self.model = model
-        self.leader = leader
-        self.is_hasty = is_hasty
+        self.fastest = fastest
+        self.timers_first = timers_first
         self.state: Any = model.initial_states[0]
         # The index of each program in a state tuple, by name. Other nodes are left out.
         self.slots = {
@@ -84,7 +83,7 @@ class LongRun:
         """Record what the properties now read. If that has changed, blame the last timers to fire.
 
         Those timers are the likely cause, since a timer waits until nothing else is pending (unless
-        `is_hasty`).
+        `timers_first`).
         """
         before = dict(self.views)
         for name in changed:
@@ -131,7 +130,7 @@ class LongRun:
         self.fired = {}
         self.deliveries = {}
         steps = waits = 0
-        table = self.state[self.slots[self.leader]].node.merger.table
+        table = self.state[self.slots[self.fastest]].node.merger.table
         while self.rounds < rounds:
             deadline.check()
             # The programs' states before the step, which still hold the timers that the step fires.
@@ -183,11 +182,11 @@ class LongRun:
     def rank(self, step: Step) -> tuple[int, bool]:
         """Return a step's sort key. The lowest rank goes first, and steps of equal rank take turns.
 
-        0. The leader's timers, in a hasty run.
+        0. The timers of `fastest`, if `timers_first`.
         1. Steps that take no time: deliveries, jobs and resuming a loop.
-        2. The leader's timers, in any other run.
+        2. The timers of `fastest`, otherwise.
         3. The other nodes' timers.
-        4. Ticks.
+        4. Steps that only let time pass.
         """
         arguments = dict(step.arguments)
         node = arguments.get("node", "")
@@ -195,10 +194,10 @@ class LongRun:
             rank = 4
         elif step.action != "timeout" or (node in self.slots and is_busy(self.local_state(node))):
             rank = 1
-        elif node != self.leader:
+        elif node != self.fastest:
             rank = 3
         else:
-            rank = 0 if self.is_hasty else 2
+            rank = 0 if self.timers_first else 2
         # A step with the argument "way" is an alternative outcome of an action, such as pausing a
         # busy loop for another input. It sorts after the action's first outcome.
         return rank, "way" in arguments

@@ -2,8 +2,8 @@
 
 For example, disabling the election timer makes a search for two leaders end at once, but with a
 worthless `holds`. So the diagnosis watches the data that the properties read during one long run.
-If that data changes, the timers that fired last *matter*, and the advice does not disable them. A
-function that writes such data matters too, since it may write only after a fault.
+If that data changes, the advice does not disable the timers that fired last. Nor does it disable a
+function that writes such data, since it may write only after a fault.
 
 What a property reads is guessed from the names in its code, and in the methods that it names. The
 guess errs on the side of too much, which only costs the user one proposed setting.

@@ -10,6 +10,5 @@ Read `ownership.py` first, which finds those globals, and then `variables.py`, w
 versions. `properties.py` decides whose version a property sees. `guards.py` connects all this to
 the checker.
 
-Importing the model leaves each global with the *import's value*. A *property* is a user's function
-that checks a state.
+A global's initial value is the one that it has after the model is imported.
 """

@@ -10,13 +10,13 @@ All watches are compared after each new step, so the first step that changes a g
 Only that step is run again. States do not depend on when a global became owned, so `replay` and
 the sampler need no list of owned globals.
 
-A program stores only the versions that differ from the import's value, in the dict `changed`, which
+A program stores only the versions that differ from the initial value, in the dict `changed`, which
 is part of its state. A second dict, `kept`, has data that must last but is not compared. The keys
 of both are labels such as "app.SESSIONS".
 
 Invariants:
 
-* Between steps, `running` is None, and every global has the import's value.
+* Between steps, `running` is None, and every global has the initial value.
 * During a step, only the versions of the program `running` are swapped in.
 * An owned global stays owned, for all programs.
 """
@@ -133,7 +133,7 @@ class OwnGlobals(SharedState):
     def applied(self, program: ProgramNode | None) -> Iterator[None]:
         """Swap in `program`'s versions of the globals for this context, then store its changes.
 
-        With None, the globals have the import's values. Contexts may nest.
+        With None, the globals have the initial values. Contexts may nest.
         """
         outer = self.running
         # Swap with the guards' hook off, since that hook could call `suspended`
@@ -157,7 +157,7 @@ class OwnGlobals(SharedState):
             raise
 
     def reset(self) -> None:
-        """Give all globals the import's values, even if a swap was interrupted halfway."""
+        """Give all globals the initial values, even if a swap was interrupted halfway."""
         self.running = None
         for each in self.owned.values():
             each.reset()
@@ -183,7 +183,7 @@ class OwnGlobals(SharedState):
             each.swap_in(changed, remains.globals)
 
     def swap_out(self) -> None:
-        """Move the running program's versions into its loop, and restore the import's values."""
+        """Move the running program's versions into its loop, and restore the initial values."""
         program, self.running = self.running, None
         changed: Store = {}
         remains = COPIES.hold(program)
@@ -405,9 +405,10 @@ class OwnGlobals(SharedState):
 
     @override
     def accept_changes(self, watches: Iterable[Watch]) -> None:
-        """Treat the globals' present values as the import's values. No program may be swapped in.
+        """Treat the globals' present values as the initial values. No program may be swapped
+        in.
 
-        States store only how an owned global differs from the import's value. So if an owned global
+        States store only how an owned global differs from the initial value. So if an owned global
         has changed, the known states are wrong, and `is_outdated` asks for a new search.
         """
         watches = touched(watches)

@@ -378,7 +378,7 @@ class PropertyGlobals:
     def verify(self) -> None:
         """Raise if a property names a global that programs change, but has no program as parameter.
 
-        Such a property would only ever see the import's value.
+        Such a property would only ever see the initial value.
         """
         for function, owned, given in self.unseen():
             if not given:

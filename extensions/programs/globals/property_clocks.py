@@ -1,10 +1,10 @@
 """Let properties read their programs' virtual clocks, and detect answers that those clocks distort.
 
-A property's *answer* is True if it holds. The model's time can mislead a property in two ways:
+The model's time can mislead a property in two ways:
 
 * A model's clock jumps from timer to timer, but a real clock passes every moment between. A lease
   may expire at such a moment, which no state of the model shows.
-* Without `latency`, one program's clock may *lag* behind another's, so an expired lease seems
+* Without `latency`, one program's clock may lag behind another's, so an expired lease seems
   valid.
 
 Both are found by *probes*: extra calls of the property, with the clocks set ahead. A probe can

@@ -1,6 +1,6 @@
 """Swap a checked program's own version of each kind of global in and out.
 
-All programs share one interpreter. Between steps, every global has the import's value. A program
+All programs share one interpreter. Between steps, every global has the initial value. A program
 stores only the versions that differ from that value, so its state does not depend on which globals
 other programs have changed.
 
@@ -67,15 +67,15 @@ class Global:
         raise NotImplementedError
 
     def swap_out(self, changed: Store, kept: Store) -> None:
-        """After a step, restore the import's value. Put a version that differs into `changed`."""
+        """After a step, restore the initial value. Put a version that differs into `changed`."""
         raise NotImplementedError
 
     def reset(self) -> None:
-        """Restore the import's value, whether or not a program's version is swapped in."""
+        """Restore the initial value, whether or not a program's version is swapped in."""
         raise NotImplementedError
 
     def rebase(self) -> None:
-        """Treat the present value as the import's value from now on."""
+        """Treat the present value as the initial value from now on."""
 
 
 class Variable(Global):
@@ -91,7 +91,7 @@ class Variable(Global):
 
     @override
     def swap_in(self, changed: Store, kept: Store) -> None:
-        """Install the program's version, if it has one. Otherwise the import's value stays."""
+        """Install the program's version, if it has one. Otherwise the initial value stays."""
         if self.label in changed:
             value = changed.pop(self.label)
             self.write(UNSET if value is DELETED else value)
@@ -148,9 +148,9 @@ class Cache(Variable):
 class Container(Global):
     """A global list, dict, set or deque, which is `target`.
 
-    Each program has a *body*: a private container with that program's content. For a step, the
-    target and the body exchange their contents. A body is kept even if it equals the import's
-    value, since an iterator may point into its memory.
+    Each program keeps its content in a private container. For a step, the target and that container
+    exchange their contents. The container is kept even if it equals the initial value, since an
+    iterator may point into its memory.
     """
 
     def __init__(self, target: Any, kind: Any, initial: tuple[Any, ...]) -> None:
@@ -165,7 +165,7 @@ class Container(Global):
             return read_dict(container)
         return tuple(self.kind.__iter__(container))
 
-    def body(self, members: tuple[Any, ...]) -> Any:
+    def private_container(self, members: tuple[Any, ...]) -> Any:
         """Build a plain container from a result of `members`, to be exchanged with the target."""
         if self.kind is deque:
             return deque(members, self.target.maxlen)
@@ -173,10 +173,10 @@ class Container(Global):
 
     @override
     def swap_in(self, changed: Store, kept: Store) -> None:
-        """Swap in the program's content, which begins as a copy of the import's value."""
+        """Swap in the program's content, which begins as a copy of the initial value."""
         changed.pop(self.label, None)
         if self.label not in kept:
-            kept[self.label] = self.body(self.members(self.target))
+            kept[self.label] = self.private_container(self.members(self.target))
         self.exchange(kept[self.label])
 
     @override
@@ -185,21 +185,21 @@ class Container(Global):
 
         This runs after each step, so it compares lengths and identities before values.
         """
-        self.exchange(body := kept[self.label])
-        if len(body) != self.kind.__len__(self.target):
-            changed[self.label] = body
+        self.exchange(private_container := kept[self.label])
+        if len(private_container) != self.kind.__len__(self.target):
+            changed[self.label] = private_container
             return
-        own, initial = self.members(body), self.members(self.target)
+        own, initial = self.members(private_container), self.members(self.target)
         is_untouched = all(map(is_, own, initial))
         if self.kind is set:  # a copy may have another order
             is_untouched = {*map(id, own)} == {*map(id, initial)}
         if not (is_untouched or is_same(own, initial)):
-            changed[self.label] = body
+            changed[self.label] = private_container
 
     @override
     def reset(self) -> None:
         """Rebuild the import's content, since Ctrl-C may have interrupted an exchange."""
-        self.exchange(self.body(self.initial))
+        self.exchange(self.private_container(self.initial))
 
     @override
     def rebase(self) -> None:
@@ -276,7 +276,7 @@ def changed_global(watch: Watch, name: str | None, label: str, kept: Store) -> G
     `name` is the changed attribute. It is None if a closure's variable or a container's content
     changed.
 
-    The step has already overwritten the import's value, so that value is taken from the watch. The
+    The step has already overwritten the initial value, so that value is taken from the watch. The
     result is ready for `swap_out`, as if `swap_in` had run before the step.
     """
     target = watch.target
@@ -293,7 +293,7 @@ def changed_global(watch: Watch, name: str | None, label: str, kept: Store) -> G
         return found
     if kind := next((kind for kind in EXCHANGES if issubclass(type(target), kind)), None):
         container = Container(target, kind, watch.recorded)
-        kept[label] = container.body(watch.recorded)
+        kept[label] = container.private_container(watch.recorded)
         return container
     return None
 

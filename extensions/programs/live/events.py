@@ -4,7 +4,7 @@ A step of the model is too coarse for that. One `timeout` step stands for all ti
 jobs of a node, and one `relink` step for all its dials. So an *event* is a step with its first
 choice made, such as which timer fires.
 
-An event's *serial* tells its age: serials are handed out as events first appear.
+An event's serial number tells its age: the numbers are handed out as events first appear.
 """
 
 from __future__ import annotations

@@ -2,9 +2,9 @@
 
 A step may make choices: which timer fires, whether a write is cut, what `random` returns.
 
-The model has a *compiled step* for every action. The executor's base class has faster *shortcuts*
-for common actions, but a run is replayed without them. So after `take`, `choice_source.taken` must
-be the choice sequence with which the compiled step has the same result.
+The model compiles a step for every action. The executor's base class has faster shortcuts for
+common actions, but a run is replayed without them. So after `take`, `choice_source.taken` must be
+the choice sequence with which the compiled step has the same result.
 
 A live node's history is a linked list of its inputs, the latest first. The *runtime* is the virtual
 event loop and kernel on which a program runs.

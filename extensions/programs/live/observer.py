@@ -3,10 +3,10 @@
 The base class recognizes states that recur, to skip them and to notice cycles. `ProgramObserver`
 does not, since comparing two states of a program costs as much as many steps.
 
-Each program has its own values of the globals. A *proper* evaluation (`is_flagged`) swaps those
-values in for the property, which is slow. So most states are only *screened*, by calling properties
-without the swap. Screening may miss a failure, but cannot invent one, since each *suspect* that it
-names is then evaluated properly.
+Each program has its own values of the globals. An exact evaluation (`is_flagged`) swaps those
+values in for the property, which is slow. So most states are only screened, by calling properties
+without the swap. Screening may miss a failure, but cannot invent one, since each property that it
+suspects is then evaluated exactly.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class ProgramObserver(Observer):
         nodes = [node for nodes in executor.layout.initial_nodes for node in nodes.values()]
         self.of_steps = [prop.name for prop in properties if prop.name in executor.of_steps]
         self.has_groups = all(map(is_snapshot, nodes))  # frozen nodes cannot be screened
-        # The object that swaps in a program's globals and clock for a proper evaluation.
+        # The object that swaps in a program's globals and clock for an exact evaluation.
         shown = executor.objects.classes.references.property_globals
         assert isinstance(shown, PropertyGlobals)
         # The addresses of the property functions that have been seen to read a global or clock.
@@ -56,7 +56,7 @@ class ProgramObserver(Observer):
 
     @override
     def reset(self) -> None:
-        """Prepare for a new run, whose first state is evaluated properly."""
+        """Prepare for a new run, whose first state is evaluated exactly."""
         super().reset()
         self.visits = 0
 
@@ -64,7 +64,7 @@ class ProgramObserver(Observer):
     def visit(self, state: Any, is_node_step: bool = False) -> list[str]:
         """Return the names of the properties that are violated or reached in this step.
 
-        Screening treats a result of None as suspect. If the proper evaluation then passes, the
+        Screening treats a result of None as suspect. If the exact evaluation then passes, the
         property is added to `asserting`, and may return None from then on. `is_node_step` is
         unused.
         """
@@ -74,7 +74,7 @@ class ProgramObserver(Observer):
         # Track the triggers that still lack a response. They are judged when the run ends.
         for name in self.leads_to:
             self.update_awaiting(name, state)
-        # Evaluate all properties properly now and then, to catch what screening misses.
+        # Evaluate all properties exactly now and then, to catch what screening misses.
         is_full = not self.has_groups or not self.visits % STATES_PER_FULL_EVALUATION
         self.visits += 1
         suspects = self.of_states if is_full else self.screen(before, state)
@@ -85,13 +85,13 @@ class ProgramObserver(Observer):
         return failures + [n for n in of_steps if executor.step_violates(n, before, state)]
 
     def screen(self, before: Any, state: Any) -> list[str]:
-        """Return the properties that need a proper evaluation, with the programs' own globals.
+        """Return the properties that need an exact evaluation, with the programs' own globals.
 
         For a property of several programs, working out whose globals it reads is slow. So such a
         property is first called without the swap, unless it is known to read a global.
 
-        Calls that read the same nodes form a *group*, which is skipped unless one of those nodes
-        has changed. The `general` properties are in no group, and are always returned.
+        Calls that read the same nodes form a group, which is skipped unless one of those nodes has
+        changed. The `general` properties are in no group, and are always returned.
         """
         # Which properties apply depends on the nodes' classes. `begin` forms the groups anew.
         if self.kinds != tuple([state[slot].node.kind for slot in self.slots]):

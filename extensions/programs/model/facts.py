@@ -3,7 +3,7 @@
 A model may be built several times during a check. The steps of each build record their assumptions
 in a `Precision`. An assumption is a text and a node, whose name replaces "{}" in the text.
 
-A program is *exposed* if its own code has read a clock and got a stand-in.
+`stand_in_users` names the programs whose own code has read a clock and got a stand-in.
 """
 
 from __future__ import annotations
@@ -80,8 +80,8 @@ class ProgramFacts(RuntimeFacts):
             for name, each in built
             if name in each.by_history
         }
-        exposed = (name for name, each in built for names in each.exposed if name in names)
-        self.exposed = [*dict.fromkeys(exposed)]
+        users = (name for name, each in built for names in each.stand_in_users if name in names)
+        self.stand_in_users = [*dict.fromkeys(users)]
         # Several networks may declare the same node. Take only the builds that were made with this
         # network's faults.
         builds = [(name, each.precisions.get(fault_key(network), [])) for name, each in built]
@@ -114,13 +114,13 @@ class ProgramFacts(RuntimeFacts):
         unnoticed.
         """
         for (name, settings), (_, precisions) in zip(self.settings, builds, strict=True):
-            has_read = any(name in each.exposed for each in precisions)
+            has_read = any(name in each.stand_in_users for each in precisions)
             has_timer = any(name in each.timer_functions for each in precisions)
             if (has_read or has_timer) and not settings.tick and not self.is_timed:
                 yield "no time passes between timers in {} (no tick)", name
             if settings.patient and self.patience_bounds_delays:
                 yield "no delay outlasts the next timer of {} (patient=True)", name
-        for name in self.exposed:
+        for name in self.stand_in_users:
             yield "no property or C code tests the type of a clock reading of {}", name
 
     @override
@@ -179,7 +179,7 @@ class ProgramFacts(RuntimeFacts):
                 for (name, settings), bounds in zip(self.settings, self.bounds, strict=True)
             },
             "compared_by_history": self.by_history,
-            "clock_stand_ins": self.exposed,
+            "clock_stand_ins": self.stand_in_users,
             "program_assumptions": self.assumed,
             "hash_seed": self.hash_seed,
             "python": platform.python_version(),

@@ -30,7 +30,7 @@ TOO_FEW = Disabled("two consecutive writes can arrive")
 class Stream(NamedTuple):
     """One direction of a TCP connection.
 
-    An open stream has its own *slot* (part of the model's state). Ended streams share a slot.
+    An open stream has its own slot in the model's state. Ended streams share a slot.
     """
 
     channel: Channel

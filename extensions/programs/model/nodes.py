@@ -66,7 +66,7 @@ class BuiltProgram(NamedTuple):
     # The class that could not be read, by node, from each build. The search fills these in later.
     by_history: ChainMap[str, str]
     # For each build, the programs whose code has got a clock reading that only imitates a float.
-    exposed: list[set[str]]
+    stand_in_users: list[set[str]]
     # The record of each build, by the network's `fault_key`. Networks that differ in their faults
     # may share a blueprint, but must not share these records.
     precisions: dict[str, list[Precision]]
@@ -220,8 +220,8 @@ class ProgramNodes(ClassNodes):
     def initial_state(self, name: str, blueprint: Blueprint) -> LocalState:
         """Run a node's `__init__` and return its state. Record a program in BUILT_PROGRAMS.
 
-        The record has the program's settings. It also refers to `by_history` and `exposed` of this
-        build and of earlier builds, which the search fills in as it goes.
+        The record has the program's settings. It also refers to `by_history` and `stand_in_users`
+        of this build and of earlier builds, which the search fills in as it goes.
         """
         state = super().initial_state(name, blueprint)
         if not is_program_class(blueprint.kind):
@@ -230,10 +230,10 @@ class ProgramNodes(ClassNodes):
         known = BUILT_PROGRAMS.setdefault(blueprint, {})
         # A replay or a diagnosis builds the program again, possibly during the search.
         earlier = known.get(name)
-        # `exposed` names the programs whose clock readings only imitated floats. Keep the earlier
-        # builds' names if readings still do. Also keep them in a build for `--deviations`, which
-        # may run beside the main search.
-        keeps_exposed = program._loop.clock.readings.has_stand_ins or program._loop.clock.is_common
+        # `stand_in_users` names the programs whose clock readings only imitated floats. Keep the
+        # earlier builds' names if readings still do. Also keep them in a build for `--deviations`,
+        # which may run beside the main search.
+        keeps_names = program._loop.clock.readings.has_stand_ins or program._loop.clock.is_common
         known[name] = BuiltProgram(
             settings=program._settings,
             bounds=program._loop.clock.bounds.settings,
@@ -244,9 +244,9 @@ class ProgramNodes(ClassNodes):
                 *(earlier.by_history.maps if earlier else ()), self.table.by_history
             ),
             # Once the clock gives real floats, the stand-ins of earlier builds no longer matter.
-            exposed=[
-                *(earlier.exposed if earlier and keeps_exposed else ()),
-                self.precision.exposed,
+            stand_in_users=[
+                *(earlier.stand_in_users if earlier and keeps_names else ()),
+                self.precision.stand_in_users,
             ],
             precisions=earlier.precisions if earlier else {},
         )

@@ -2,8 +2,8 @@
 
 In a model without a `latency`, any timeout may beat any answer, which is often not what the user
 wants to check. So a patient program names its timer `PATIENT_CLOCK`. That timer fires only when no
-message or work is pending anywhere. A separate *early* step fires it while something is pending,
-and uses up the budget `early_timeouts`.
+message or work is pending anywhere. A separate step fires it early, while something is pending, and
+uses up the budget `early_timeouts`.
 """
 
 from __future__ import annotations

@@ -14,8 +14,7 @@ connection. The steps are:
                    unacknowledged data gets "timeout", and any other end gets "silence"
 
 `layout.diallers` are exactly the programs. A *lane* is the queue of one direction of an open
-connection. A *side* is a connection as one of its nodes sees it. Each node numbers its own
-connections. These slots occur below:
+connection. Each node numbers its own side of a connection. These slots occur below:
 
     ("wish", node, "")             the node's pending requests
     ("ends", node, peer)           the connections to the peer that the node believes to be open
@@ -167,7 +166,7 @@ class StreamExecution(TcpExecution):
     """A step over `transport="tcp"`, in a network that has programs.
 
     `values` has the slots as the step has changed them so far. Where it has several outcomes,
-    `fork` copies it, and methods yield one such *branch* for each. `call_branching` runs a node's
+    `fork` copies it, and methods yield one copy for each branch. `call_branching` runs a node's
     handler, and returns a branch for each result. `release` frees a node's number for a connection.
     """
 

@@ -59,7 +59,7 @@ def timer_name(timer: Timer) -> str:
     return f"{timer.seconds:g} s timer{place}"
 
 
-class Scene(NamedTuple):
+class ProgramStatus(NamedTuple):
     """What a trace can show about a program after one step."""
 
     waits: tuple[Wait, ...] = ()  # where each task waits, in the order of creation
@@ -102,7 +102,7 @@ def note_timer(handle: asyncio.TimerHandle) -> None:
 
 
 class Witness:
-    """Records the timers and tasks of one running program, call by call, to build its `Scene`."""
+    """Records the timers and tasks of a running program, call by call, for its `ProgramStatus`."""
 
     def __init__(self, program: Any) -> None:
         self.program = program
@@ -196,13 +196,13 @@ class Witness:
                 self.names[id(task)] = name if count == 1 else f"{name}#{count}"
                 self.tasks.append(task)
 
-    def scene(self, cancelled: Iterable[tuple[str, str]] = ()) -> Scene:
+    def status(self, cancelled: Iterable[tuple[str, str]] = ()) -> ProgramStatus:
         """Return what a trace shows of the program after the call that was last watched."""
         waits = map(Waits(self.program, self.names).of, self.unfinished_tasks())
         timers = (pair for pair in self.timers if not pair[0].handle.cancelled())
         first = min(timers, key=lambda pair: pair[0].deadline, default=None)
         sockets = self.program._loop.kernel.sockets.values()
-        return Scene(
+        return ProgramStatus(
             waits=tuple(filter(None, waits)),
             is_paused=self.program._loop.is_busy(),
             fired=self.fired,

@@ -5,7 +5,7 @@ that nobody closes stays open. That suits a server, but hides the bugs of a clie
 `exits_with_main`.
 
 To shut down, `asyncio.run` runs the loop three more times, each until a future is done. Here each
-of these *stages* may take many steps, so the loop calls `wind_down` whenever it has been stopped.
+of these stages may take many steps, so the loop calls `wind_down` whenever it has been stopped.
 """
 
 from __future__ import annotations

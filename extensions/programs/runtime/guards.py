@@ -1,9 +1,9 @@
 """Stop a checked asyncio program from using real sockets, clocks and other outside state.
 
 `ProgramGuards` adapts the checks that keep ordinary nodes deterministic. An ordinary node may make
-a doubtful call *on trial*: the checker tests later whether it mattered. A program is stopped at
-once, and the check ends even if the program catches the exception. But a program's libraries may
-import modules and read their own installed files.
+a doubtful call, and the checker tests later whether it mattered. A program is stopped at once, and
+the check ends even if the program catches the exception. But a program's libraries may import
+modules and read their own installed files.
 
 `RUNNING.effects` is the record of a program's running step. It is None for other nodes, which get
 the inherited rules.
@@ -100,7 +100,7 @@ class ProgramGuards(Guards):
 
     @override
     def tolerates(self, name: str) -> bool:
-        """Return False: a forbidden call is refused at once, and never allowed on trial."""
+        """Return False: a forbidden call is refused at once, and never allowed provisionally."""
         return False
 
     @override
@@ -194,7 +194,7 @@ class ProgramGuards(Guards):
 
     @override
     def admit(self, watch: Watch, path: str) -> bool:
-        """Return False: a change to shared state, even a cache, is never allowed on trial."""
+        """Return False: a change to shared state, even a cache, is never allowed provisionally."""
         return False
 
 

@@ -5,8 +5,7 @@ objects that a program creates get the hash 0 instead. Their order then depends 
 was built. `set_orders.py` explores the other orders, from that one on.
 
 During a step, the object's class is patched to return 0. The patch is then removed, but the object
-must keep its hash. So between steps the object belongs to a *twin*: a subclass that adds only the
-hash.
+must keep its hash. So between steps the object belongs to a subclass that adds only the hash.
 
 Patching slows every step. So a class is patched only after one of its instances has been found in a
 set, and the step that put it there is run again. Tasks and futures always get the hash 0.
@@ -122,8 +121,8 @@ class ConstantHashes:
 
     def __init__(self, references: References) -> None:
         self.references = references
-        self.twins: dict[type, type] = {}  # by original class
-        self.originals: dict[type, type] = {}  # by twin
+        self.subclasses: dict[type, type] = {}  # by original class
+        self.originals: dict[type, type] = {}  # by subclass
         self.patches: list[tuple[type, str, object, object]] = []  # class, name, old, new
         # By loop, the instances that have the hash 0. Weak, so that a discarded copy can be freed.
         self.created: weakref.WeakKeyDictionary[object, Objects] = weakref.WeakKeyDictionary()
@@ -142,7 +141,11 @@ class ConstantHashes:
         self.has_met_order |= len(members) > 1
         parts = [*hashed_parts(members)]
         for part in parts:
-            if type(part) not in self.twins and self.is_own(part) and self.can_patch(type(part)):
+            if (
+                type(part) not in self.subclasses
+                and self.is_own(part)
+                and self.can_patch(type(part))
+            ):
                 self.add(type(part))
         is_fixed = all(type(member) not in ATOMS and hash(member) == 0 for member in members)
         self.has_loose_order |= len(members) > 1 and bool(parts) and not is_fixed
@@ -154,7 +157,7 @@ class ConstantHashes:
 
     def can_patch(self, kind: Any) -> bool:
         """Return whether a class hashes by address, can be changed, and is shared by all copies."""
-        if kind.__hash__ is not object.__hash__ or not can_have_twin(kind):
+        if kind.__hash__ is not object.__hash__ or not can_be_subclassed(kind):
             return False
         layout, name = self.references.describe(kind)
         # Leave alone nodes, and classes whose instances are code (`is_program`), such as
@@ -162,10 +165,10 @@ class ConstantHashes:
         return not (layout.is_program or layout.is_node or name in self.references.local_names)
 
     def add(self, kind: type) -> None:
-        """Give a class a twin and patches. States describe the twin as the class itself."""
-        twin = self.twins[kind] = twin_of(kind)
-        self.originals[twin] = kind
-        self.references.classes[twin] = self.references.describe(kind)
+        """Subclass and patch a class. States describe the subclass as the class itself."""
+        subclass = self.subclasses[kind] = hash_subclass_of(kind)
+        self.originals[subclass] = kind
+        self.references.classes[subclass] = self.references.describe(kind)
         for name, method in self.stand_ins(kind):
             self.patches.append((kind, name, vars(kind).get(name, UNSET), method))
 
@@ -188,7 +191,7 @@ class ConstantHashes:
                 try:
                     self.current[id(instance)] = weakref.ref(instance)
                 except TypeError:  # it has `__slots__`, so it cannot be found again
-                    set_class(instance, self.twins[kind])
+                    set_class(instance, self.subclasses[kind])
             method = original(instance, "__init__")
             # `object.__init__` would now refuse the arguments that were meant for `__new__`.
             if getattr(method, "__objclass__", None) is not object:
@@ -208,8 +211,9 @@ class ConstantHashes:
     def applied(self, loop: object) -> Iterator[None]:
         """Patch the classes for one step of the program that owns `loop`.
 
-        During the step, the program's objects have their original classes, so it never sees a twin.
-        Afterwards they return to their twins, which keep the hash 0 without any patch.
+        During the step, the program's objects have their original classes, so it never sees a
+        subclass. Afterwards they return to their subclasses, which keep the hash 0 without any
+        patch.
         """
         patches = [*self.patches]  # undo only these, even if more are added meanwhile
         created = self.current = self.created.setdefault(loop, {})
@@ -222,7 +226,7 @@ class ConstantHashes:
             reassign(created, self.originals)
             yield
         finally:
-            reassign(created, self.twins)
+            reassign(created, self.subclasses)
             vars(asyncio).update(Future=futures[0], Task=futures[1])
             ASYNCIO_SHIELD.take_down()
             self.current = {}
@@ -316,12 +320,12 @@ def hashed_parts(members: Iterable[Any]) -> Iterator[Any]:
             yield member
 
 
-def can_have_twin(kind: type) -> bool:
+def can_be_subclassed(kind: type) -> bool:
     """Return whether a class can be patched, and its instances can be moved to a subclass.
 
     A class written in C may forbid changes or subclasses. Its instances can change class only if
     the garbage collector tracks them, as it does for any subclass. A metaclass with a constructor
-    in C also rules a twin out, since that constructor cannot be bypassed.
+    in C also rules a subclass out, since that constructor cannot be bypassed.
     """
     if kind.__flags__ & (IMMUTABLE_TYPE | BASE_TYPE | HAS_GC) != BASE_TYPE | HAS_GC:
         return False
@@ -329,7 +333,7 @@ def can_have_twin(kind: type) -> bool:
     return not any(isinstance(each, BuiltinFunctionType) for each in constructors)
 
 
-def twin_of(kind: Any) -> type:
+def hash_subclass_of(kind: Any) -> type:
     """Return a subclass with a constant hash, without running the class's own hooks."""
     namespace = {
         TWIN_OF: kind,  # lets the checker find the original when it compares live objects
@@ -339,13 +343,13 @@ def twin_of(kind: Any) -> type:
         "__module__": kind.__module__,
         "__qualname__": kind.__qualname__,
     }
-    # `__init_subclass__` or a metaclass could register the twin, or demand arguments.
+    # `__init_subclass__` or a metaclass could register the subclass, or demand arguments.
     hook = vars(kind).get("__init_subclass__")
     type.__setattr__(kind, "__init_subclass__", classmethod(lambda _: None))
     try:
         create: Any = ABCMeta.__new__ if isinstance(kind, ABCMeta) else type.__new__
-        twin: type = create(type(kind), kind.__name__, (kind,), namespace)
-        return twin
+        subclass: type = create(type(kind), kind.__name__, (kind,), namespace)
+        return subclass
     finally:
         if hook is None:
             type.__delattr__(kind, "__init_subclass__")

@@ -1,8 +1,8 @@
 """Tell the checker when a program does something that a crash cannot undo, such as a disk write.
 
-Simulated sockets and disks wrap each such effect in `with lasting(...)`. That notifies a *watcher*,
-which may crash the program just before or after the effect. If such crashes are not being tried,
-the watcher can instead warn of a send that is followed by a write.
+Simulated sockets and disks wrap each such effect in `with lasting(...)`. That notifies an
+`EffectWatcher`, which may crash the program just before or after the effect. If such crashes are
+not being tried, the watcher can instead warn of a send that is followed by a write.
 """
 
 from __future__ import annotations

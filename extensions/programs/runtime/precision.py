@@ -65,7 +65,8 @@ class Precision(Caveats):
         # The checker's self-test (audit) sets this to choose what clocks return: plain numbers, or
         # our imitations.
         self.number: Callable[[float, float], float] | None = None
-        self.exposed: set[str] = set()  # the nodes whose own code has got an imitation of a float
+        # The nodes whose own code has got an imitation of a float.
+        self.stand_in_users: set[str] = set()
         self.drawing: set[str] = set()  # the nodes for which the search has chosen a random value
         # No time passes between timers unless the user sets `tick`. `readings` and `comparisons`
         # serve to warn of code that could notice that. Each key begins with a node's name.

@@ -1,6 +1,6 @@
 """Stop a checked program before it uses a real socket, thread or process, or blocks its loop.
 
-Such a *refusal* ends the check with an error that names the call and gives advice. There are three
+Such a refusal ends the check with an error that names the call and gives advice. There are three
 mechanisms, because no single one sees everything:
 
 * `RefusingLoop` overrides the methods of the loop that need a process or a pipe.

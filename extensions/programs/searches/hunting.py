@@ -46,15 +46,15 @@ from roamcheck.programs.live.confirmation.confirmer import Confirmer
 from roamcheck.programs.live.confirmation.unconfirmed import UnconfirmedFailure, UnconfirmedFailures
 from roamcheck.programs.live.model import LiveModel, OwnRandom
 from roamcheck.programs.live.observer import ProgramObserver
-from roamcheck.programs.live.planned.improvised import Decisions, ImprovisedExecution, Prompter
 from roamcheck.programs.live.planned.plans import PASSING, End, Habits
+from roamcheck.programs.live.planned.unplanned import Chooser, Decisions, UnplannedExecution
 from roamcheck.programs.model.nodes import precision_in
 
 from .deviations.driver import ENGINE, found_verdicts, use_common_clock
+from .deviations.extra_checks import SearchCoverage, ThoroughObserver
 from .deviations.outcomes import NEVER_QUIESCENT
 from .deviations.runner import failing, failure_of
-from .deviations.scrutiny import SearchCoverage, ThoroughObserver
-from .random_deviations import CuttingPrompter, LateFaultPrompter, RandomPrompter
+from .random_deviations import CuttingChooser, LateFaultChooser, RandomChooser
 
 # A *spot check* replays a few steps on the guarded model. It costs as much as a whole live run, so
 # only one seed in 16 gets it.
@@ -137,23 +137,23 @@ class ProgramHunt:
         observer = partial(HuntObserver, coverage=self.coverage)
         return LiveModel(self.builder, RunLedger(model), observer)
 
-    def execute(self, live: LiveModel, prompter: Callable[[], Prompter]) -> ImprovisedExecution:
-        """Run and return one execution, in which a `Prompter` chooses the deviations.
+    def execute(self, live: LiveModel, chooser: Callable[[], Chooser]) -> UnplannedExecution:
+        """Run and return one execution, in which a `Chooser` chooses the deviations.
 
-        `prompter` is a factory, since the execution may have to be restarted.
+        `chooser` is a factory, since the execution may have to be restarted.
         """
         execution = live.guarded(
-            lambda: ImprovisedExecution(live, prompter(), self.habits, self.max_steps)
+            lambda: UnplannedExecution(live, chooser(), self.habits, self.max_steps)
         )
         self.steps += len(execution.run.taken)
         return execution
 
-    def keep(self, execution: ImprovisedExecution, live: LiveModel) -> None:
+    def keep(self, execution: UnplannedExecution, live: LiveModel) -> None:
         self.unconfirmed |= {
             name: failure_of(execution, name, live.ledger) for name in failing(execution)
         }
         self.decisions = execution.decisions
-        self.last_point = execution.prompter.last_point
+        self.last_point = execution.chooser.last_point
 
     # ---- running ---------------------------------------------------------------------------------
 
@@ -177,11 +177,11 @@ class ProgramHunt:
         if self.builder.has_all_starts and not failing(natural):
             Confirmer(live, UnconfirmedFailures()).spot_check(natural.run)
 
-        def prompter(number: int) -> Prompter:
-            return RandomPrompter(natural, OwnRandom(f"{seed} {number}"), self.is_uniform)
+        def chooser(number: int) -> Chooser:
+            return RandomChooser(natural, OwnRandom(f"{seed} {number}"), self.is_uniform)
 
-        def cutter(number: int) -> Prompter:
-            return CuttingPrompter(natural, OwnRandom(f"{seed} cut {number}"))
+        def cutter(number: int) -> Chooser:
+            return CuttingChooser(natural, OwnRandom(f"{seed} cut {number}"))
 
         is_cut_tried = ATOMIC_HANDLERS.keyword in self.builder.system.tried
         budget = self.steps + RETRY_STEPS
@@ -191,7 +191,7 @@ class ProgramHunt:
             if is_cut_tried and (seed + number) % CUTTING_PERIOD:
                 last = self.execute(live, partial(cutter, number))
                 continue
-            last = self.execute(live, partial(prompter, number))
+            last = self.execute(live, partial(chooser, number))
             if not failing(last):
                 last = self.late_failure(model, live, natural, last, f"{seed} {number}") or last
         self.keep(last, live)
@@ -201,20 +201,20 @@ class ProgramHunt:
         self,
         model: Model,
         live: LiveModel,
-        natural: ImprovisedExecution,
-        deviant: ImprovisedExecution,
+        natural: UnplannedExecution,
+        deviant: UnplannedExecution,
         seed: str,
-    ) -> ImprovisedExecution | None:
+    ) -> UnplannedExecution | None:
         """Rerun with one more fault each time, and return the first run that fails, or else None.
 
         `deviant` is the earlier run with random deviations. If it could decide a property and a new
         run cannot, that new run is returned too.
         """
 
-        def prompter(earlier: ImprovisedExecution, number: int) -> Prompter:
-            return LateFaultPrompter(earlier, OwnRandom(f"{seed} late {number}"))
+        def chooser(earlier: UnplannedExecution, number: int) -> Chooser:
+            return LateFaultChooser(earlier, OwnRandom(f"{seed} late {number}"))
 
-        def doubts(execution: ImprovisedExecution) -> set[str]:
+        def doubts(execution: UnplannedExecution) -> set[str]:
             return {p.name for p in model.properties if is_testable(p) and lacks_end(p, execution)}
 
         rng = OwnRandom(f"{seed} late")
@@ -225,16 +225,16 @@ class ProgramHunt:
         for number in range(rng.choice(LATE_FAULTS)):
             if not last.fault_points or (number >= min(LATE_FAULTS) and self.steps >= budget):
                 break
-            last = self.execute(live, partial(prompter, last, number))
+            last = self.execute(live, partial(chooser, last, number))
             is_whole = last.end in PASSING and not last.is_out_of_steps
             if failing(last) or (is_whole and doubts(last) - doubts(deviant)):
                 return last
         return None
 
-    def natural_run(self, live: LiveModel) -> ImprovisedExecution:
+    def natural_run(self, live: LiveModel) -> UnplannedExecution:
         self.habits = Habits()
         while True:
-            execution = self.execute(live, partial(Prompter, {}))
+            execution = self.execute(live, partial(Chooser, {}))
             self.habits = execution.habits
             if self.habits.late_ports is None:
                 self.habits = self.habits._replace(late_ports=execution.start_up.opened_late)
@@ -242,7 +242,7 @@ class ProgramHunt:
                 return execution
 
     def report(
-        self, model: Model, natural: ImprovisedExecution, last: ImprovisedExecution
+        self, model: Model, natural: UnplannedExecution, last: UnplannedExecution
     ) -> ForwardReport:
         run = last.run
         failures = {name: run.exception if name == NO_EXCEPTION else name for name in run.failures}
@@ -275,7 +275,7 @@ class ProgramHunt:
     def warnings_of(self, model: Model) -> Iterator[CodedWarning]:
         return self.builder.review().warnings(model, None)
 
-    def judges(self, prop: Property, execution: ImprovisedExecution) -> bool:
+    def judges(self, prop: Property, execution: UnplannedExecution) -> bool:
         if prop.kind in INVARIANTS:
             return bool(execution.run.taken) or execution.end is not End.CUT_OFF
         if prop.kind is PropertyKind.LEADS_TO and prop.name not in self.coverage.triggered:
@@ -283,7 +283,7 @@ class ProgramHunt:
         return not lacks_end(prop, execution)
 
     def caveats(
-        self, model: Model, *executions: ImprovisedExecution
+        self, model: Model, *executions: UnplannedExecution
     ) -> Iterator[tuple[str, CodedWarning]]:
         for key, text in precision_in(self.builder).logged.items():
             yield str(key), text
@@ -324,9 +324,13 @@ class ProgramHunt:
             for block in blocks(lambda: [*self.decisions]):
                 if self.steps >= DROPPING_STEPS:
                     return
-                kept = {cue: each for cue, each in self.decisions.items() if cue not in block}
+                kept = {
+                    trigger: each
+                    for trigger, each in self.decisions.items()
+                    if trigger not in block
+                }
                 try:
-                    execution = self.execute(live, partial(Prompter, kept, self.last_point))
+                    execution = self.execute(live, partial(Chooser, kept, self.last_point))
                 except HandlerError, Unrepeatable:  # the nodes do not start with these choices
                     continue
                 was_suspected = self.unconfirmed[name].phase_length is not None
@@ -340,7 +344,7 @@ def is_testable(prop: Property) -> bool:
     return has_nodes and prop.name != NO_EXCEPTION
 
 
-def is_calm(execution: ImprovisedExecution) -> bool:
+def is_calm(execution: UnplannedExecution) -> bool:
     """Return whether the execution has ended with nothing left to run but endless loops."""
     habits = execution.plan.habits
     has_only_loops = bool(habits.endless) and not habits.is_busy and not execution.starved
@@ -348,7 +352,7 @@ def is_calm(execution: ImprovisedExecution) -> bool:
     return execution.end is End.CALM or (is_at_bound and has_only_loops)
 
 
-def lacks_end(prop: Property, execution: ImprovisedExecution) -> bool:
+def lacks_end(prop: Property, execution: UnplannedExecution) -> bool:
     if prop.kind in INVARIANTS or execution.end is End.REST:
         return False
     if execution.end not in PASSING:
@@ -358,7 +362,7 @@ def lacks_end(prop: Property, execution: ImprovisedExecution) -> bool:
     return prop.name in execution.goals.unjudged
 
 
-def unfired_timer(natural: ImprovisedExecution) -> int:
+def unfired_timer(natural: UnplannedExecution) -> int:
     """Return the duration of the longest user timer still waiting when the steps ran out, or 0.
 
     A timer is ignored if an earlier timer from the same place in the code has ended.

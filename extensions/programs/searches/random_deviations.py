@@ -1,12 +1,12 @@
 """Choose random deviations for one run of the `hunt` command.
 
-The execution asks a *prompter* what to do at each *point*, where it must pick its next step. A
-fixed rate would give a short run no deviations, and a long run hundreds. So a run draws how many it
-wants of each kind, and spreads them over the length of the natural run. Each kind is often left out
+The execution asks a `Chooser` what to do at each point where it must pick its next step. A fixed
+rate would give a short run no deviations, and a long run hundreds. So a run draws how many it wants
+of each kind, and spreads them over the length of the natural run. Each kind is often left out
 altogether, since a crash, say, can hide what a delay would show.
 
 The recovery from a fault may last far longer than the natural run. To put a fault there too,
-`LateFaultPrompter` repeats a run, and adds one fault after its last deviation.
+`LateFaultChooser` repeats a run, and adds one fault after its last deviation.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ from roamcheck.checker.verdicts.deviation import DeviationKind
 from roamcheck.model.compiler.durations import MICROSECONDS
 from roamcheck.model.compiler.steps import DELIVER_TOGETHER
 from roamcheck.programs.live.events import ENVIRONMENT, Event, Rank
-from roamcheck.programs.live.planned.improvised import Cue, ImprovisedExecution, Prompter
-from roamcheck.programs.live.planned.landings import INPUTS
 from roamcheck.programs.live.planned.plans import DELAY_LIMITS, LONGEST_DELAY, Delay, End, Take
+from roamcheck.programs.live.planned.racing_inputs import INPUTS
+from roamcheck.programs.live.planned.unplanned import Chooser, Trigger, UnplannedExecution
 
 # The number of deviations of each kind in a run is drawn from these tuples. `MOVE_COUNTS` is for
 # deviations between steps, and `CHOICE_COUNTS` for those within a step.
@@ -48,8 +48,8 @@ AT_REST = 0.2
 LONGEST_DELAYS = {DELAY_LIMITS[0]: 12, DELAY_LIMITS[1]: 3, LONGEST_DELAY: 1}
 
 
-class RandomPrompter(Prompter):
-    def __init__(self, natural: ImprovisedExecution, rng: Random, is_uniform: bool) -> None:
+class RandomChooser(Chooser):
+    def __init__(self, natural: UnplannedExecution, rng: Random, is_uniform: bool) -> None:
         def count(counts: tuple[int, ...]) -> int:
             return median_high(counts) if is_uniform else rng.choice(counts)
 
@@ -71,12 +71,12 @@ class RandomPrompter(Prompter):
         [self.longest] = rng.choices([*LONGEST_DELAYS], [*LONGEST_DELAYS.values()])
 
     @override
-    def option(self, cue: Cue, kind: DeviationKind | None, count: int) -> int:
+    def option(self, trigger: Trigger, kind: DeviationKind | None, count: int) -> int:
         is_drawn = kind is None or self.rng.random() < self.rates[kind]
         return self.rng.randrange(count) if is_drawn else 0
 
     @override
-    def move(self, execution: ImprovisedExecution, natural: Event | None) -> Take | Delay | None:
+    def move(self, execution: UnplannedExecution, natural: Event | None) -> Take | Delay | None:
         now = execution.point.number
         if natural is not None and natural.rank is Rank.RESUME and now <= self.last_point:
             # The program has paused so that an input can overlap.
@@ -92,7 +92,7 @@ class RandomPrompter(Prompter):
         return None
 
     def draw(
-        self, kind: DeviationKind, execution: ImprovisedExecution, natural: Event | None
+        self, kind: DeviationKind, execution: UnplannedExecution, natural: Event | None
     ) -> Take | Delay | None:
         if kind is DeviationKind.FAULT:
             return self.fault(execution, natural, execution.optional_events())
@@ -103,7 +103,7 @@ class RandomPrompter(Prompter):
         is_overtaken = natural.is_unordered and self.rng.random() < 0.5
         return Delay(execution.point, self.length(execution), is_overtaken)
 
-    def length(self, execution: ImprovisedExecution) -> int:
+    def length(self, execution: UnplannedExecution) -> int:
         """Draw the duration of a delay or outage, in microseconds.
 
         It is meant to outlast a few periods of a timer, or a deadline that the program checks
@@ -119,7 +119,7 @@ class RandomPrompter(Prompter):
         seconds = rng.randint(1, self.longest // MICROSECONDS)
         return rng.choice((0, seconds * MICROSECONDS, self.longest))
 
-    def swap(self, execution: ImprovisedExecution, natural: Event) -> Take | None:
+    def swap(self, execution: UnplannedExecution, natural: Event) -> Take | None:
         """Return a move that runs another event before `natural`, or None if there is none.
 
         The event is another input of the same node, or an action of the environment.
@@ -137,7 +137,7 @@ class RandomPrompter(Prompter):
         return Take(execution.point, event.key, kinds)
 
     def fault(
-        self, execution: ImprovisedExecution, natural: Event | None, optional: list[Event]
+        self, execution: UnplannedExecution, natural: Event | None, optional: list[Event]
     ) -> Take | None:
         """Return a random fault, optional environment step or merge of socket writes, or None."""
         key = None if natural is None else execution.alternatives.cut_short(natural)
@@ -149,7 +149,7 @@ class RandomPrompter(Prompter):
             return Take(execution.point, key, (DeviationKind.MERGE,))
         return Take(execution.point, key, (DeviationKind.FAULT,), length=self.length(execution))
 
-    def enabled(self, execution: ImprovisedExecution, events: list[Event]) -> Event | None:
+    def enabled(self, execution: UnplannedExecution, events: list[Event]) -> Event | None:
         """Return a random enabled event among `events`, or None.
 
         The kind of action is drawn first, or else the many link changes would crowd out a crash.
@@ -160,13 +160,13 @@ class RandomPrompter(Prompter):
         return next(filter(execution.schedule.may_take, events), None)
 
 
-class LateFaultPrompter(RandomPrompter):
+class LateFaultChooser(RandomChooser):
     """Repeats an earlier execution up to one of its `fault_points`, and adds one fault there.
 
     If it added several, the earliest would spend the network's fault budget, and block the rest.
     """
 
-    def __init__(self, earlier: ImprovisedExecution, rng: Random) -> None:
+    def __init__(self, earlier: UnplannedExecution, rng: Random) -> None:
         super().__init__(earlier, rng, is_uniform=True)
         points = earlier.fault_points
         if earlier.end is not End.REST:
@@ -175,16 +175,16 @@ class LateFaultPrompter(RandomPrompter):
         elif not earlier.decisions and rng.random() < AT_REST:
             points = points[-1:]
         self.last_point = rng.choice(points)
-        self.repeater: Prompter | None = Prompter(earlier.decisions)
+        self.repeater: Chooser | None = Chooser(earlier.decisions)
 
     @override
-    def option(self, cue: Cue, kind: DeviationKind | None, count: int) -> int:
+    def option(self, trigger: Trigger, kind: DeviationKind | None, count: int) -> int:
         if self.repeater is not None:
-            return self.repeater.option(cue, kind, count)
+            return self.repeater.option(trigger, kind, count)
         return self.rng.randrange(count) if kind is None else 0
 
     @override
-    def move(self, execution: ImprovisedExecution, natural: Event | None) -> Take | Delay | None:
+    def move(self, execution: UnplannedExecution, natural: Event | None) -> Take | Delay | None:
         if self.repeater is None:
             return None
         if execution.point.number < self.last_point:
@@ -193,24 +193,24 @@ class LateFaultPrompter(RandomPrompter):
         return self.fault(execution, natural, execution.faults())
 
 
-class CuttingPrompter(RandomPrompter):
+class CuttingChooser(RandomChooser):
     """Crashes a node within a random step of the natural run, and makes no other deviation.
 
     Only a step that sends can be cut short, so the crash is offered for several steps in a row.
     """
 
-    def __init__(self, natural: ImprovisedExecution, rng: Random) -> None:
+    def __init__(self, natural: UnplannedExecution, rng: Random) -> None:
         super().__init__(natural, rng, is_uniform=True)
         # Count steps, since an offer that turns out to be disabled uses up a point.
         self.next_step = rng.randrange(min(self.last_point - PATIENCE, len(natural.run.taken)) or 1)
         self.last_point = self.next_step + 2 * PATIENCE
 
     @override
-    def option(self, cue: Cue, kind: DeviationKind | None, count: int) -> int:
+    def option(self, trigger: Trigger, kind: DeviationKind | None, count: int) -> int:
         return self.rng.randrange(count) if kind is None else 0
 
     @override
-    def move(self, execution: ImprovisedExecution, natural: Event | None) -> Take | Delay | None:
+    def move(self, execution: UnplannedExecution, natural: Event | None) -> Take | Delay | None:
         steps = len(execution.run.taken)
         if natural is None or steps < self.next_step or execution.point.number > self.last_point:
             return None

@@ -1,6 +1,6 @@
 """Make the sampler's random runs for asyncio programs, and confirm their failures.
 
-The runs use live objects, which only go forward. The alternative is the *graph* of stored states,
+The runs use live objects, which only go forward. The alternative is the graph of stored states,
 where a program's step is about a hundred times slower. So these runs keep using live objects even
 after an exception has been found.
 

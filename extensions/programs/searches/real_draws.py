@@ -22,20 +22,20 @@ from roamcheck.model.interface import Model
 from roamcheck.nodes.warning_codes import CodedWarning
 from roamcheck.programs.live.events import Event, Rank
 from roamcheck.programs.live.model import LiveModel, OwnRandom
-from roamcheck.programs.live.planned.improvised import Cue, ImprovisedExecution, Prompter
 from roamcheck.programs.live.planned.plans import DELAY_LIMITS, Delay, Take
+from roamcheck.programs.live.planned.unplanned import Chooser, Trigger, UnplannedExecution
 
-from .deviations.scrutiny import ThoroughObserver
+from .deviations.extra_checks import ThoroughObserver
 from .hunting import ProgramHunt
-from .random_deviations import RandomPrompter
+from .random_deviations import RandomChooser
 
 NATURAL_SHARE = 1 / 3  # the runs without deviations, which could hide what a value leads to
 
 
-class BoundedPrompter(RandomPrompter):
+class BoundedChooser(RandomChooser):
     """Takes at most `room` deviations, so that a run stays within `--deviations`."""
 
-    def __init__(self, natural: ImprovisedExecution, rng: Random, room: float) -> None:
+    def __init__(self, natural: UnplannedExecution, rng: Random, room: float) -> None:
         super().__init__(natural, rng, is_uniform=False)
         self.room = room
         if room < inf:
@@ -43,15 +43,15 @@ class BoundedPrompter(RandomPrompter):
             self.longest = DELAY_LIMITS[0]  # a longer delay counts as several deviations
 
     @override
-    def option(self, cue: Cue, kind: DeviationKind | None, count: int) -> int:
+    def option(self, trigger: Trigger, kind: DeviationKind | None, count: int) -> int:
         if kind is None:  # a detail of a fault, which is already counted
-            return super().option(cue, kind, count)
-        option = super().option(cue, kind, count) if self.room else 0
+            return super().option(trigger, kind, count)
+        option = super().option(trigger, kind, count) if self.room else 0
         self.room -= bool(option)
         return option
 
     @override
-    def move(self, execution: ImprovisedExecution, natural: Event | None) -> Take | Delay | None:
+    def move(self, execution: UnplannedExecution, natural: Event | None) -> Take | Delay | None:
         if natural is not None and natural.rank is Rank.RESUME:  # the pause is already counted
             return self.swap(execution, natural)
         move = super().move(execution, natural) if self.room else None
@@ -66,7 +66,7 @@ class RealDrawRuns(ProgramHunt):
         super().__init__(system.with_draw_seed(1), "swarm", None)
         self.builder.keeps_model = True
         self.room = inf if deviations is None else deviations
-        self.natural: ImprovisedExecution | None = None  # the latest, to spread deviations
+        self.natural: UnplannedExecution | None = None  # the latest, to spread deviations
         self.names: Collection[str] = ()
         self.draw_seed = 0
 
@@ -96,10 +96,10 @@ class RealDrawRuns(ProgramHunt):
             self.max_steps, self.steps = max_steps, 0
         natural = self.natural
         if natural is None or not self.room or OwnRandom(self.draw_seed).random() < NATURAL_SHARE:
-            last = self.natural = self.execute(live, partial(Prompter, {}))
+            last = self.natural = self.execute(live, partial(Chooser, {}))
         else:
             key = f"deviations {self.draw_seed}"
-            last = self.execute(live, lambda: BoundedPrompter(natural, OwnRandom(key), self.room))
+            last = self.execute(live, lambda: BoundedChooser(natural, OwnRandom(key), self.room))
         self.keep(last, live)
         return self.report(model, last, last)
 

@@ -1,5 +1,4 @@
 """Let a checked program use SQLite on its simulated disk, also through aiosqlite or SQLAlchemy.
 
-A connection works on a copy of its database in memory, whose bytes are its *image*. A *rival* is
-another open connection to the same file.
+A connection works on a copy of its database in memory, whose bytes are its *image*.
 """

@@ -141,7 +141,7 @@ class Session:
         return next((log.image for log in self.logs if log.main is self.inode), self.inode.data)
 
     def is_outdated(self) -> bool:
-        """Return whether a rival has committed to the log since this connection began to read."""
+        """Return whether another connection has committed to the log since this read began."""
         return self.log is not None and self.log.commits != self.seen_commits
 
     def is_moved(self) -> bool:
@@ -249,7 +249,7 @@ class Session:
         In that case SQLite would copy only some pages. A program could not rely on the result, so
         we copy nothing.
         """
-        if not any(rival.blocks_checkpoint() for rival in self.rivals()):
+        if not any(other.blocks_checkpoint() for other in self.other_sessions()):
             log.write(log.main, log.image)
             log.is_checkpointed = True
 
@@ -268,7 +268,7 @@ class Session:
         """
         return self.lock or max((each.lock for each in self.unfinished()), default=UNLOCKED)
 
-    def rivals(self) -> Iterator[Session]:
+    def other_sessions(self) -> Iterator[Session]:
         """Yield the other sessions that hold a lock on this file, some more than once.
 
         Yields nothing while a property is evaluated.
@@ -281,15 +281,17 @@ class Session:
             if session is not self and session.inode is self.inode:
                 yield session
 
-    def rival_lock(self) -> int:
+    def strongest_other_lock(self) -> int:
         """Return the strongest lock that another connection holds."""
-        return max((max(r.lock, r.kept_lock, READING) for r in self.rivals()), default=UNLOCKED)
+        return max(
+            (max(r.lock, r.kept_lock, READING) for r in self.other_sessions()), default=UNLOCKED
+        )
 
-    def has_rival_writer(self) -> bool:
-        return self.rival_lock() >= WRITING
+    def has_other_writer(self) -> bool:
+        return self.strongest_other_lock() >= WRITING
 
     def is_commit_blocked(self) -> bool:
-        return self.log is None and bool(self.rival_lock())
+        return self.log is None and bool(self.strongest_other_lock())
 
     def require_lock(self, lock: int) -> None:
         """Check that this connection could take `lock`, and raise SQLite's error if not.
@@ -298,14 +300,14 @@ class Session:
         meanwhile.
         """
         # With these options of a URI, a conflict follows other rules than those modelled here.
-        for rival in self.rivals():
-            is_shared = self.options.get("cache") == rival.options.get("cache") == "shared"
-            is_unusual = is_shared or self.has_own_locking() or rival.has_own_locking()
-            if is_unusual and max(lock, rival.lock) >= WRITING:
+        for other in self.other_sessions():
+            is_shared = self.options.get("cache") == other.options.get("cache") == "shared"
+            is_unusual = is_shared or self.has_own_locking() or other.has_own_locking()
+            if is_unusual and max(lock, other.lock) >= WRITING:
                 advice = "remove cache, immutable, nolock and vfs from the URI"
                 refuse_sql("uses two connections with unusual locks at once", advice)
         if not self.held_lock():  # it begins to read, which fixes the commits that it sees
-            if self.rival_lock() == EXCLUSIVE and not self.kept_lock:
+            if self.strongest_other_lock() == EXCLUSIVE and not self.kept_lock:
                 raise_error("BUSY")
             if self.log is not None:
                 self.began_at = self.seen_commits = self.log.commits
@@ -316,7 +318,7 @@ class Session:
             return
         if self.is_read_only():
             raise_error("READONLY", "attempt to write a readonly database")
-        if self.has_rival_writer() or (lock == EXCLUSIVE and self.is_commit_blocked()):
+        if self.has_other_writer() or (lock == EXCLUSIVE and self.is_commit_blocked()):
             raise_error("BUSY")
         if self.is_outdated():  # a write must build on the latest commit
             raise_error("BUSY_SNAPSHOT")

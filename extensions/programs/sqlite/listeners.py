@@ -5,7 +5,8 @@ all programs, and all copies of each, run in one process and share SQLAlchemy's 
 a program's listeners are added before each of its steps, and removed afterwards. This applies to
 listeners on shared targets: classes, mapped attributes and tables.
 
-A *key* is SQLAlchemy's `_EventKey`: a target, the name of an event, and the listener.
+SQLAlchemy's `_EventKey`, the key of a listener, holds a target, the name of an event, and the
+listener.
 """
 
 from __future__ import annotations

@@ -4,8 +4,8 @@ A checked program's connection really works on a copy in memory, which would ans
 `catch_up` loads the latest commit into that copy, and `run` executes our own SQL on it.
 
 The connection's `session` has its locks, the write-ahead `log` if any, and the `settings` by which
-the checker compares states. `require_lock` takes no lock. It only raises SQLite's error if a rival
-is in the way.
+the checker compares states. `require_lock` takes no lock. It only raises SQLite's error if another
+connection is in the way.
 
 `raise_error` gives the program an error, whereas `refuse_sql` ends the check. A text passed to
 `assume` is listed among the verdict's assumptions.
@@ -149,9 +149,9 @@ def checkpoint_log(connection: Mirror, log: Log, mode: str | None) -> tuple[int,
         session.require_lock(WRITING)  # raises the error for a read-only database
     session.checkpoint(log)
     is_partial = not log.is_checkpointed
-    is_busy = mode in ("full", "restart", "truncate") and (is_partial or session.has_rival_writer())
+    is_busy = mode in ("full", "restart", "truncate") and (is_partial or session.has_other_writer())
     if mode in ("restart", "truncate"):
-        is_busy |= any(rival.needs_log for rival in session.rivals())
+        is_busy |= any(other.needs_log for other in session.other_sessions())
     if is_busy and can_wait():  # the real call would wait, so have it tried again
         raise_error("BUSY")
     if mode == "truncate" and not is_busy:

@@ -8,7 +8,7 @@ is evaluated.
 A connection's `session` has:
 
 * `lock`, the lock of its transaction: UNLOCKED < READING < WRITING < EXCLUSIVE. A statement with
-  rows left to fetch is *unfinished*, and holds a lock too.
+  rows left to fetch is unfinished, and holds a lock too.
 * `loaded`, the committed image that the connection last saw.
 * `transaction`, the uncommitted statements. The checker compares states by these, since SQLite
   hides uncommitted data.
@@ -141,7 +141,8 @@ def prepare(connection: Mirror, sql: str, parameters: object) -> Prepared:
     except sqlite3.Error:  # the statement itself will raise it
         prepared.is_valid = False
         if prepared.word not in WITHOUT_SCHEMA:
-            session.require_lock(READING)  # a rival may be about to commit the missing table
+            # Another connection may be about to commit the missing table.
+            session.require_lock(READING)
         return prepared
     watch_statement(prepared.sql, partial(run, connection))
     for _, opcode, database, level, _, name, *_ in bytecode:
@@ -333,7 +334,7 @@ def catch_up(connection: Mirror) -> None:
     """Load the latest commit into memory. A connection that holds a lock keeps its old data."""
     session = connection._session
     if session.is_running():
-        if session.rival_lock() != EXCLUSIVE:
+        if session.strongest_other_lock() != EXCLUSIVE:
             session.join_log()  # opens the write-ahead log, if the file has one
         session.require_intact()
     image = session.committed()  # this is None for an unchanged real file
@@ -356,7 +357,8 @@ def catch_up(connection: Mirror) -> None:
             source.backup(connection)
         except sqlite3.OperationalError:  # as after a change of the page size
             refuse_sql("uses a connection that cannot follow its file", "open a new one")
-    # `data_version` must change with a rival's commit, but not when a failed write is undone.
+    # `data_version` must change with another connection's commit, but not when a failed write is
+    # undone.
     if "data_version" in session.settings and session.loaded != NOT_STORED:
         session.settings["data_version"] += 1
     session.loaded = image

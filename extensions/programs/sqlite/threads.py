@@ -74,7 +74,7 @@ class Statement(Job):
         is_autocommit = database.isolation_level is None and not database.in_transaction
         commits = is_autocommit or call.func.__name__ == "executescript"
         session = database._session  # knows the locks that other connections have on its file
-        return bool(session.has_rival_writer() or (commits and session.is_commit_blocked()))
+        return bool(session.has_other_writer() or (commits and session.is_commit_blocked()))
 
     def wait(self) -> None:
         """Stay in the queue until another call ends, or SQLite's busy timeout expires."""

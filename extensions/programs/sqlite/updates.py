@@ -38,7 +38,7 @@ def note_statement(connection: Any, sql: str, parameters: Any = ()) -> None:
 
 def note(watch: AccessWatch, connection: Any, sql: str, parameters: Any) -> None:
     database = getattr(getattr(connection, "_session", None), "inode", connection)
-    if not connection.in_transaction:  # which would have made a rival wait, or fail
+    if not connection.in_transaction:  # which would have made another connection wait, or fail
         watch.queries = [each._replace(is_in_transaction=False) for each in watch.queries]
     if found := SELECT.match(sql):
         row = found[2], *values_in(found[3], sql, parameters)

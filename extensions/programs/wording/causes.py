@@ -1,7 +1,7 @@
 """Find the source lines behind a program's changes, sends and disk writes, for display in a trace.
 
-One step of the program (a *call*) is watched with `sys.settrace`. Hooks in the simulated runtime
-would slow searches down.
+One handler call of the program is watched with `sys.settrace`. Hooks in the simulated runtime would
+slow searches down.
 
 Two cases have no user code on the stack:
 
@@ -35,7 +35,7 @@ from roamcheck.programs.runtime.ending import cancel_tasks
 from roamcheck.programs.runtime.lasting import lasting
 from roamcheck.programs.runtime.sockets.kernel import Kernel
 
-from .cancellations import Agent, Cancellations
+from .cancellations import Cancellations, Canceller
 
 SCHEDULE = asyncio.Handle.__init__.__code__
 RUN = asyncio.Handle._run.__code__
@@ -45,7 +45,7 @@ SHUTDOWN = cancel_tasks.__code__
 LASTING = lasting.__code__
 # These end an `await` or a loop, and are no errors.
 SIGNALS = (StopIteration, StopAsyncIteration)
-Files = tuple[tuple[str, bytes | None], ...]  # as in a `Scene`
+Files = tuple[tuple[str, bytes | None], ...]  # as in a `ProgramStatus`
 
 
 @dataclass
@@ -125,7 +125,7 @@ class ProgramWatch(LineWatch):
             self.has_run_callback = True
             self.cancellations.note_run(frame.f_locals["self"])
         elif code is SHUTDOWN:
-            self.cancellations.switch(Agent("the end of its process"))
+            self.cancellations.switch(Canceller("the end of its process"))
         elif code is EMIT:
             self.note_send(frame.f_locals["connection"][0], frame.f_locals["segment"].data)
         elif code is POST:

@@ -1,9 +1,9 @@
 """Pick the timers to name when a trace explains why a delay has caused a failure.
 
-An example is "the reply is delayed by 5 s, so the client's timeout fires first". The search *aims*
-each delay at a timer. That timer then fires just before the delayed input, or just before a timer
-that the input starts. The search reports the shortest delay that fails. So the sentence names the
-timer that was aimed at, with two exceptions:
+An example is "the reply is delayed by 5 s, so the client's timeout fires first". The search chooses
+the length of each delay by a timer. That timer then fires just before the delayed input, or just
+before a timer that the input starts. The search reports the shortest delay that fails. So the
+sentence names that timer, with two exceptions:
 
 * The timer is the pause before a retry. Then the timeout that led to the retry is named too.
 * The timer is irrelevant, such as a poll. Then a later timeout that expires because of the delay is
@@ -23,7 +23,7 @@ from roamcheck.model.compiler.faults.common_clock import MARGIN
 from roamcheck.programs.runtime.describe import Timer
 
 from .lines import causes_in
-from .steps import fired_timer, lives_around, timeout_scene
+from .steps import fired_timer, logs_around, timeout_status
 
 GAP = MARGIN / MICROSECONDS  # the seconds by which the search misses a deadline on purpose
 INSTANT = GAP / 2  # closer times count as equal, since clock readings shift deadlines
@@ -41,32 +41,32 @@ class Firing(NamedTuple):
 def firings(trace: Trace, steps: Sequence[TraceStep]) -> Iterator[Firing]:
     seen: set[Hashable] = set()
     for step in steps:
-        if fired_timer(step) and (scene := timeout_scene(step)):
+        if fired_timer(step) and (status := timeout_status(step)):
             node = step.arguments["node"]
-            before = {wait.place for wait in lives_around(step)[0][node].scene.waits}
-            has_moved = before != {wait.place for wait in scene.waits}
+            before = {wait.place for wait in logs_around(step)[0][node].status.waits}
+            has_moved = before != {wait.place for wait in status.waits}
             is_failure = step.number == trace.length and not trace.is_hang
             # Whether a lone timer has made a task move on or fail. Among several timers, one that
             # is set again is probably not the cause.
-            is_news = (has_moved or is_failure) and len(scene.fired) == 1
-            for timer in scene.fired:
-                is_round = not is_news and any(new.place == timer.place for new in scene.started)
+            is_news = (has_moved or is_failure) and len(status.fired) == 1
+            for timer in status.fired:
+                is_round = not is_news and any(new.place == timer.place for new in status.started)
                 work = node, timer.place, frozenset(causes_in(step, node).lines)
                 yield Firing(step, step.time or 0, node, timer, is_round, is_round and work in seen)
                 seen.add(work)
 
 
-def aims(steps: Sequence[TraceStep], end: float) -> Iterator[float]:
-    """Yield the possible deadlines of the timer that a delay was aimed at.
+def target_deadlines(steps: Sequence[TraceStep], end: float) -> Iterator[float]:
+    """Yield the possible deadlines of the timer that decided a delay's length.
 
     The delay ends at the time `end`. `live/planned/lengths.py` chooses its length.
     """
     yield end
     for step in steps:
         if abs((step.time or 0) - end) < INSTANT and not fired_timer(step):
-            before, after = lives_around(step)
-            scenes = (life.scene for node, life in after.items() if life is not before[node])
-            for timer in (timer for scene in scenes for timer in scene.started):
+            before, after = logs_around(step)
+            statuses = (log.status for node, log in after.items() if log is not before[node])
+            for timer in (timer for status in statuses for timer in status.started):
                 yield end + timer.seconds - GAP
                 yield end + GAP
 
@@ -94,15 +94,15 @@ def decisive_timers(
             each.timer.seconds,
         )
 
-    times = {*aims(steps, end)}
+    times = {*target_deadlines(steps, end)}
     fired = [each for each in firings(trace, steps) if each.step is not arrival]
-    aimed = [
+    targets = [
         each
         for each in fired
         if any(abs(each.time - time) < INSTANT for time in times)
         if not (each.is_routine and each.timer.is_sleep)
     ]
-    best = sorted(aimed, key=weight)[-1:]
+    best = sorted(targets, key=weight)[-1:]
     if best and not best[0].is_round and not best[0].timer.is_sleep:
         return best
     timeouts = [each for each in fired if not each.timer.is_sleep and not each.is_round]

@@ -1,8 +1,8 @@
-"""Shorten a printed trace by *folding* consecutive connection set-up and close steps into one line.
+"""Shorten a printed trace by folding consecutive connection set-up and close steps into one line.
 
 Such steps are about half of a trace, and hide the important ones. A step is folded only if all that
-it shows is *orderly*: a part of a handshake or of a normal close. Faults and refused connections
-are never folded.
+it shows is part of a handshake or of an orderly close. Faults and refused connections are never
+folded.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from roamcheck.checker.counterexamples.traces.trace import Trace, TraceStep
 from roamcheck.checker.counterexamples.wording.changes import SlotChange
 from roamcheck.model.compiler.dialling import sends_of
 from roamcheck.nodes.interface import Close
-from roamcheck.programs.runtime.describe import Scene
+from roamcheck.programs.runtime.describe import ProgramStatus
 from roamcheck.programs.segments import Post, Segment
 
-from .steps import lives_around, programs_in, task_moves
+from .steps import logs_around, programs_in, task_moves
 
 # The verb for each kind of segment that belongs to a handshake or a normal close.
 VERBS = {"connect": "open", "accept": "open", "confirm": "open", "eof": "close", "close": "close"}
@@ -76,26 +76,26 @@ def is_users_file(name: str) -> bool:
 
 def library_moves(step: TraceStep) -> Iterator[SlotChange]:
     """Yield a step's lines about tasks that move only within library code."""
-    before, after = lives_around(step)
+    before, after = logs_around(step)
     were_up = programs_in(step.model, step.before, only_up=True)
-    for name, life in after.items():
-        if life is before[name]:
+    for name, log in after.items():
+        if log is before[name]:
             continue
-        old = before[name].scene if name in were_up else Scene()
+        old = before[name].status if name in were_up else ProgramStatus()
         places = {wait.task: wait.place for wait in old.waits}
         internal = {task for task, place in places.items() if not is_users_file(place.line.file)}
-        for wait in life.scene.waits:
+        for wait in log.status.waits:
             earlier = places.get(wait.task)
             stays = earlier is not None and earlier.line == wait.place.line
             if not is_users_file(wait.place.line.file) or (stays and wait.place.inside):
                 internal.add(wait.task)
             else:
                 internal.discard(wait.task)
-        scenes = (
-            scene._replace(waits=tuple(wait for wait in scene.waits if wait.task in internal))
-            for scene in (old, life.scene)
+        statuses = (
+            status._replace(waits=tuple(wait for wait in status.waits if wait.task in internal))
+            for status in (old, log.status)
         )
-        yield from (SlotChange(name, text) for text in task_moves(*scenes))
+        yield from (SlotChange(name, text) for text in task_moves(*statuses))
 
 
 def routine_changes(step: TraceStep) -> Iterator[SlotChange]:
@@ -110,14 +110,14 @@ def routine_changes(step: TraceStep) -> Iterator[SlotChange]:
     yield from presenter.connection_changes(step)
     yield from message_changes(step)
     yield from presenter.losses(step)
-    # A `life` is a program's inputs so far, and is a new object if the program ran in this step.
-    # Its `scene` says where the tasks wait.
-    before, after = lives_around(step)
+    # A `log` has a program's inputs so far, and is a new object if the program ran in this step.
+    # Its `status` says where the tasks wait.
+    before, after = logs_around(step)
     opens = all(verb_of(step, each) == "open" for each in inputs_of(step))
     yield from library_moves(step)
-    for name, life in after.items():
-        if opens and life is not before[name]:
-            moves = task_moves(before[name].scene, life.scene)
+    for name, log in after.items():
+        if opens and log is not before[name]:
+            moves = task_moves(before[name].status, log.status)
             yield from (SlotChange(name, text) for text in moves)
     for slot, spec in enumerate(step.model.layout.slots):
         if spec.requester:

@@ -17,7 +17,7 @@ from roamcheck.programs.runtime.frames import is_users
 from roamcheck.programs.segments import Segment
 
 from .causes import Causes
-from .steps import lives_around
+from .steps import logs_around
 
 # Caches the `Causes` of a failing step, keyed by its error. A report asks several times, and each
 # miss reruns the program.
@@ -26,7 +26,7 @@ FAILURE_CAUSES: WeakKeyDictionary[Exception, Causes] = WeakKeyDictionary()
 
 def causes_in(step: TraceStep, node: str) -> Causes:
     """Return the `Causes` of `node` in a step. They are empty unless it is a program that ran."""
-    before, after = lives_around(step)
+    before, after = logs_around(step)
     return Causes() if after.get(node) is before.get(node) else after[node].causes
 
 
@@ -59,8 +59,8 @@ def exit_cause(step: TraceStep) -> Cause | None:
 def failure_causes(step: TraceStep, error: HandlerError) -> Causes:
     """Return the `Causes` of the step that raises `error`, by rerunning the program."""
     call = error.source
-    if not isinstance(call, HandlerCall) or (life := lives_around(step)[0].get(call.name)) is None:
+    if not isinstance(call, HandlerCall) or (log := logs_around(step)[0].get(call.name)) is None:
         return Causes()
     if error not in FAILURE_CAUSES:
-        FAILURE_CAUSES[error] = life.failing(call).causes
+        FAILURE_CAUSES[error] = log.failing(call).causes
     return FAILURE_CAUSES[error]

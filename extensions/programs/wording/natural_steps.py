@@ -1,4 +1,4 @@
-"""Choose the steps to *fold* (collapse into one line) in a counterexample with delays or faults.
+"""Choose the steps to fold into one line in a counterexample with delays or faults.
 
 It is unknown which steps a violation depends on. A stale read, for example, shows no change, and
 does harm many steps later. So a step is never folded merely for being far from a delay or fault.
@@ -25,7 +25,7 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.values.identity import identity
 
 from .folding import connections_text, inputs_of, kept_steps, only_connects, traffic
-from .steps import is_loop_timeout, job_run_by, lives_around
+from .steps import is_loop_timeout, job_run_by, logs_around
 
 MIN_FOLD = 3  # a summary of fewer steps would save nothing
 MAX_ROUND = 200  # the most steps in a round; each length is tried at each step
@@ -95,13 +95,13 @@ def likeness(step: TraceStep, kept: Collection[int]) -> Hashable:
         return step.number if step.number in kept else ("tick", step.seconds)
     if step.number in kept or not step.step.kind.is_node_step or changes_data(step):
         return step.number
-    before, after = lives_around(step)
-    lives = [life for name, life in after.items() if life is not before[name]]
-    scenes = [life.scene for life in lives]
-    errors = tuple(error.site for life in lives for error in life.causes.caught)
+    before, after = logs_around(step)
+    logs = [log for name, log in after.items() if log is not before[name]]
+    statuses = [log.status for log in logs]
+    errors = tuple(error.site for log in logs for error in log.causes.caught)
     # Compare where tasks wait, not their names, whose numbers differ from round to round.
-    places = tuple(wait.place for scene in scenes for wait in scene.waits)
-    timers = tuple((timer.seconds, timer.place) for scene in scenes for timer in scene.fired)
+    places = tuple(wait.place for status in statuses for wait in status.waits)
+    timers = tuple((timer.seconds, timer.place) for status in statuses for timer in status.fired)
     cause = job_run_by(step) if is_loop_timeout(step) else identity(step.consumed)
     messages = tuple(map(identity, (*inputs_of(step), *traffic(step))))
     choices = tuple(step.presenter.choices(step))
@@ -117,8 +117,8 @@ def changes_data(step: TraceStep) -> bool:
     for old, new in zip(step.before, step.after, strict=True):
         if isinstance(old, NodeState) and any(slot_differences("", old, new)):
             return True
-    before, after = lives_around(step)
-    return any(life.scene.files != after[name].scene.files for name, life in before.items())
+    before, after = logs_around(step)
+    return any(log.status.files != after[name].status.files for name, log in before.items())
 
 
 def rounds_text(first: Sequence[TraceStep], others: Sequence[TraceStep]) -> str:

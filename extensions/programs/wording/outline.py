@@ -2,8 +2,8 @@
 
 Nearly every asyncio object refers to the event loop, and so to everything else. The copy replaces
 each such object by a short summary, such as "<Lock locked>". It can then be printed and compared
-like an ordinary node. A library's *machinery*, such as a client or a pool, is summarized too, since
-the user does not know its internals.
+like an ordinary node. A library's stateful object, such as a client or a pool, is summarized too,
+since the user does not know its internals.
 
 A `Verbatim` holds a summary, and prints as that text.
 """
@@ -98,7 +98,7 @@ class Copier:
         self.copies: dict[int, Any] = {id(program): Verbatim("<self>")}  # by address
         self.serials = count()
         # Cache per copier, since a global cache would keep the classes alive.
-        self.is_machinery: Callable[[type], bool] = cache(is_machinery)
+        self.is_opaque_library_class: Callable[[type], bool] = cache(is_opaque_library_class)
         self.inherited_names: Callable[[type], set[str]] = cache(inherited_names)
 
     def public_attributes(self, value: object) -> dict[str, Any]:
@@ -159,9 +159,9 @@ class Copier:
     def leads_to_loop(self, value: object) -> bool:
         """Return whether a value refers, however indirectly, to something that must be summarized.
 
-        That is the program, running code, a library's machinery, or an object of asyncio or of the
-        virtual loop. A value too large to search counts too. Classes and modules are not followed,
-        since they lead everywhere.
+        That is the program, running code, a library's client or the like, or an object of asyncio
+        or of the virtual loop. A value too large to search counts too. Classes and modules are not
+        followed, since they lead everywhere.
         """
         queue = [value]
         seen = set()
@@ -173,7 +173,7 @@ class Copier:
                 part is self.program
                 or is_a(part, CoroutineType | FrameType)
                 or f"{type(part).__module__}.".startswith(LOOP_MODULES)
-                or self.is_machinery(type(part))
+                or self.is_opaque_library_class(type(part))
                 or self.inherited_names(type(part))
                 or len(seen) > MAX_VISITS
             ):
@@ -188,7 +188,7 @@ class Queue(list[Any]):
     """The items of an `asyncio.Queue`."""
 
 
-def is_machinery(kind: type) -> bool:
+def is_opaque_library_class(kind: type) -> bool:
     """Return whether `kind` is a library class that does work, such as a client or a pool.
 
     It is if it has async methods, or is a context manager without `__eq__`. Classes of the standard

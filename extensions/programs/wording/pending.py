@@ -14,7 +14,7 @@ from roamcheck.model.compiler.dialling import sends_of
 from roamcheck.nodes.interface import Close
 from roamcheck.programs.segments import ANSWERS, Post, Segment
 
-from .steps import lives_around, programs_in
+from .steps import logs_around, programs_in
 
 MAX_QUOTED = 32  # characters; a longer message would bury the sentence, and the steps show it
 
@@ -66,10 +66,10 @@ def pending_before(step: TraceStep) -> Iterator[Pending]:
             yield Pending("deliver", sender, receiver, name)
     slots = zip(step.model.layout.slots, step.before, strict=True)
     requests: dict[str, Any] = {spec.requester: queue for spec, queue in slots if spec.requester}
-    lives = lives_around(step)[0]
+    logs = logs_around(step)[0]
     for node in programs_in(step.model, step.before, only_up=True):
         for entry in requests.get(node, ()):
             for request in sends_of(entry):
                 yield Pending("relink", node, request.other, request_name(step, node, request))
-        for function in lives[node].scene.jobs:
+        for function in logs[node].status.jobs:
             yield Pending("timeout", node, node, job_name(node, function))

@@ -1,8 +1,8 @@
 """Describe a trace of asyncio programs in their author's terms: sockets, timers and tasks.
 
 The checker sees a program as a node with handlers and links, which its author has never heard of.
-So `ProgramPresenter` overrides the usual wording of steps and states. *Plain nodes*, which are not
-programs, keep the usual wording.
+So `ProgramPresenter` overrides the usual wording of steps and states. Nodes that are not programs
+keep the usual wording.
 
 A stored state does not say where the tasks wait, so the program's inputs are run again to find out.
 That happens within `rerunning`, which hides what the program prints.
@@ -59,7 +59,7 @@ from .errors import caught_errors, error_lines, errors_before_failure
 from .folding import folded, is_users_file, served_request
 from .lines import causes_in, exit_cause, with_sending_lines
 from .natural_steps import idle_rounds, natural_folds
-from .reruns import Life
+from .reruns import InputLog
 from .silence import silence_notes
 from .slowness import Advice, slowness_advice
 from .steps import (
@@ -147,7 +147,7 @@ class ProgramPresenter(NodePresenter):
         with self.rerunning():
             tasks += [INDENT + line for line in cut_starts(trace)]
             for name, node in programs_in(trace.model, trace.vectors[0]).items():
-                errors = error_lines(name, Life.of(node).causes.caught)
+                errors = error_lines(name, InputLog.of(node).causes.caught)
                 tasks[:0] = [f"{INDENT}{line}" for line in errors]
         heading = super().start_lines(trace)
         if tasks and not heading:

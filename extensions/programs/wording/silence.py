@@ -13,8 +13,8 @@ from collections.abc import Iterator
 from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.programs.runtime.time.timers import Timer
 
-from .reruns import Life
-from .steps import is_loop_timeout, lives_around, programs_in, timeout_scene
+from .reruns import InputLog
+from .steps import is_loop_timeout, logs_around, programs_in, timeout_status
 
 FIXES = {
     "clock_limit": "raise clock_limit",
@@ -27,7 +27,7 @@ def silence_notes(trace: Trace) -> Iterator[str]:
     """Yield a warning for each program and setting whose silenced timer may explain the trace.
 
     A silenced timer matters if the trace hangs while its program is up. A timer in `dormant_timers`
-    also matters in any trace that has passed its deadline (`scene.overtaken`).
+    also matters in any trace that has passed its deadline (`status.overtaken`).
     """
     end = trace.vectors[-1]
     last = trace.steps[-1] if trace.steps else None
@@ -36,19 +36,19 @@ def silence_notes(trace: Trace) -> Iterator[str]:
         cuts = node.variants[0].definition.precision.cuts
         if not any(f"{setting} of {name}" in cuts for setting in FIXES):
             continue  # to run the program again takes time
-        scene = (Life.of(node) if last is None else lives_around(last)[1][name]).scene
-        overtaken = scene.overtaken
+        status = (InputLog.of(node) if last is None else logs_around(last)[1][name]).status
+        overtaken = status.overtaken
         # If the last step raises, the final state omits it. Rerun that step, since its timer may
         # have fired after a dormant timer's deadline.
         if last and last.error and is_loop_timeout(last) and last.arguments["node"] == name:
-            overtaken = (timeout_scene(last) or scene).overtaken
+            overtaken = (timeout_status(last) or status).overtaken
         is_hanging = trace.is_hang and name in programs_in(trace.model, end, only_up=True)
-        needed = dict(scene.silenced) if is_hanging else {}
+        needed = dict(status.silenced) if is_hanging else {}
         if overtaken is not None:
             needed["dormant_timers"] = overtaken
         # With a network latency, the trace's time can pass this program's `clock_limit`.
-        if (trace.time or 0) > scene.clock_limit:
-            needed |= {key: timer for key, timer in scene.silenced if key == "clock_limit"}
+        if (trace.time or 0) > status.clock_limit:
+            needed |= {key: timer for key, timer in status.silenced if key == "clock_limit"}
         for setting, timer in needed.items():
             yield note(name, setting, timer)
 

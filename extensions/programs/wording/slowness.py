@@ -26,9 +26,9 @@ from .pending import Pending, pending_before
 from .steps import (
     fired_timer,
     is_loop_timeout,
-    lives_around,
+    logs_around,
     programs_in,
-    timeout_scene,
+    timeout_status,
 )
 
 # Timeouts shorter than this do expire in practice, so they get no advice.
@@ -98,10 +98,10 @@ def races(trace: Trace) -> Iterator[Race]:
             now = step.time
         if step.number not in timeouts or step.consumed not in (CLOCK, PATIENT_CLOCK):
             continue
-        if (scene := timeout_scene(step)) is None:
+        if (status := timeout_status(step)) is None:
             continue
         node = step.arguments["node"]
-        clocks[node] = clocks[node] + scene.seconds if step.time is None else step.time
+        clocks[node] = clocks[node] + status.seconds if step.time is None else step.time
         now = max(now, clocks[node])
         # Forget this node's next timer: its timers fire in order, and a periodic one restarts now.
         due = {each: time for each, time in due.items() if each[:2] != (CLOCK, node)}
@@ -116,8 +116,8 @@ def under_way(step: TraceStep) -> Iterator[tuple[Pending, float]]:
     """Yield each item that is pending before a step, with the seconds until it is due."""
     for each in pending_before(step):
         yield each, 0.0
-    for node, life in lives_around(step)[0].items():
-        if timer := life.scene.next_timer:
+    for node, log in logs_around(step)[0].items():
+        if timer := log.status.next_timer:
             yield Pending(CLOCK, node, node, f"{node}'s {timer_name(timer)}"), timer.seconds
 
 
@@ -163,14 +163,14 @@ def start_up_work(trace: Trace, dial: TraceStep, server: str, port: int) -> Pend
     """Return what a server that has never listened on `port` is waiting for, if anything."""
     if server not in programs_in(dial.model, dial.before, only_up=True):
         return None
-    scenes = [lives_around(step)[0][server].scene for step in trace.steps[: dial.number]]
-    if any(port in scene.ports for scene in scenes):
+    statuses = [logs_around(step)[0][server].status for step in trace.steps[: dial.number]]
+    if any(port in status.ports for status in statuses):
         return None
     client = dial.arguments["node"]
     for each, _ in under_way(dial):
         nodes = each.node, each.peer
         # A server that listens on another port, and only waits for a timer, has finished starting.
-        is_routine = each.action == CLOCK and scenes[-1].ports
+        is_routine = each.action == CLOCK and statuses[-1].ports
         if server in nodes and client not in nodes and not is_routine:
             return each
     return None

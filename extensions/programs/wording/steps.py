@@ -1,8 +1,8 @@
 """Describe what a step does to an asyncio program's tasks, timers and files, for a printed trace.
 
-A stored state does not say what a program is doing. So its inputs along the trace (its *life*) are
-run again. The result is a *scene*: where each task waits, which timers have fired, and which files
-were written.
+A stored state does not say what a program is doing. So its inputs along the trace (an `InputLog`)
+are run again. The result is a `ProgramStatus`: where each task waits, which timers have fired, and
+which files were written.
 
 The model knows only two kinds of input, messages and timers. So whatever a program does by itself
 is a "timeout" step. There are three cases:
@@ -32,13 +32,19 @@ from roamcheck.nodes.interface import NodeState
 from roamcheck.nodes.outcomes import HandlerCall
 from roamcheck.nodes.runtime import PLAIN_RUNTIME
 from roamcheck.programs.kinds import is_program_class
-from roamcheck.programs.runtime.describe import NEW_TASK, Scene, Timer, bytes_text, timer_name
+from roamcheck.programs.runtime.describe import (
+    NEW_TASK,
+    ProgramStatus,
+    Timer,
+    bytes_text,
+    timer_name,
+)
 from roamcheck.programs.runtime.jobs import job_position
 from roamcheck.programs.timing import JOB, PAUSED, RESUMING
 
-from .reruns import Life
+from .reruns import InputLog
 
-Lives = Mapping[str, Life]
+InputLogs = Mapping[str, InputLog]
 
 PAUSE = "pauses while its loop is still busy"
 OVERLAP = f"{PAUSE} (an overlap)"  # unlike the pause of a loop that never becomes idle
@@ -69,44 +75,45 @@ def paused_programs(model: Model, state: State) -> list[str]:
     return [name for name, node in programs.items() if PAUSED in dict(node.variants[0].timers)]
 
 
-def lives_around(step: TraceStep) -> tuple[Lives, Lives]:
-    """Return the lives of the programs before and after a step, each by name.
+def logs_around(step: TraceStep) -> tuple[InputLogs, InputLogs]:
+    """Return the input logs of the programs before and after a step, each by name.
 
-    The pair is cached in `step.lives`. Each life extends the previous step's, so earlier steps are
-    filled in first. A program that did not run keeps the same object, which callers test with `is`.
+    The pair is cached in `step.input_logs`. Each input log extends the previous step's, so earlier
+    steps are filled in first. A program that did not run keeps the same object, which callers test
+    with `is`.
     """
     missing = []  # no recursion, since a trace may be very long
     each: TraceStep | None = step
-    while each is not None and not each.lives:
+    while each is not None and not each.input_logs:
         missing.append(each)
         each = each.previous
     for each in reversed(missing):
-        known = {} if each.previous is None else each.previous.lives[1]
-        # If no known life ends in this state, as at the start, use the search's own path to it.
+        known = {} if each.previous is None else each.previous.input_logs[1]
+        # If no known log ends in this state, as at the start, use the search's own path to it.
         before = {
-            name: known[name].continued_to(node) if name in known else Life.of(node)
+            name: known[name].continued_to(node) if name in known else InputLog.of(node)
             for name, node in programs_in(each.model, each.before).items()
         }
         after = dict(before)
         for name, node in programs_in(each.model, each.after).items():
-            # A call that raised has no next state to which a life could lead.
+            # A call that raised has no next state to which an input log could lead.
             if each.error is None and not node.has_failed and (calls := handler_calls(each, node)):
                 after[name] = before[name].after(calls, node, sent_by(each, name))
-        each.lives.extend((before, after))
-    return step.lives[0], step.lives[1]
+        each.input_logs.extend((before, after))
+    return step.input_logs[0], step.input_logs[1]
 
 
-def scenes_at(trace: Trace, position: int) -> dict[str, Scene]:
-    """Return the scene of each running program after `position` steps.
+def statuses_at(trace: Trace, position: int) -> dict[str, ProgramStatus]:
+    """Return the status of each running program after `position` steps.
 
-    At position 0, the scenes come from rerunning the start of each program, as the search made it.
+    At position 0, the start of each program is rerun, as the search made it.
     """
     state = trace.vectors[position]
     if position:
-        lives = lives_around(trace.steps[position - 1])[1]
+        logs = logs_around(trace.steps[position - 1])[1]
     else:
-        lives = {name: Life.of(node) for name, node in programs_in(trace.model, state).items()}
-    return {name: lives[name].scene for name in programs_in(trace.model, state, only_up=True)}
+        logs = {name: InputLog.of(node) for name, node in programs_in(trace.model, state).items()}
+    return {name: logs[name].status for name in programs_in(trace.model, state, only_up=True)}
 
 
 def firing_text(timer: Timer, early: str = "") -> str:
@@ -125,28 +132,28 @@ def is_loop_timeout(step: TraceStep) -> bool:
     return step.arguments.get("node") in programs_in(step.model, step.before)
 
 
-def timeout_scene(step: TraceStep) -> Scene | None:
-    """Return the program's scene after a "timeout" step, or None if the step only resumes a loop.
+def timeout_status(step: TraceStep) -> ProgramStatus | None:
+    """Return the program's status after a "timeout" step, or None if the step only resumes a loop.
 
-    It is also None for a node that is no program. A step that runs a job has a scene too, so
+    It is also None for a node that is no program. A step that runs a job has a status too, so
     callers that treat jobs differently ask `job_run_by` first.
     """
     name = step.arguments["node"]
     if name not in programs_in(step.model, step.before) or step.consumed in (None, *RESUMING):
         return None
-    before, after = lives_around(step)
+    before, after = logs_around(step)
     if step.error is None:
-        return after[name].scene
-    # A call that raises is not recorded in the program's life. Rerun it here, to see which timers
-    # fired.
-    return before[name].failing(HandlerCall(name, "timeout", (step.consumed,))).scene
+        return after[name].status
+    # A call that raises is not recorded in the program's input log. Rerun it here, to see which
+    # timers fired.
+    return before[name].failing(HandlerCall(name, "timeout", (step.consumed,))).status
 
 
 def fired_timer(step: TraceStep) -> Timer | None:
     """Return the longest asyncio timer that fires in a program's "timeout" step, or else None."""
-    if not is_loop_timeout(step) or job_run_by(step) or (scene := timeout_scene(step)) is None:
+    if not is_loop_timeout(step) or job_run_by(step) or (status := timeout_status(step)) is None:
         return None
-    return max(scene.fired, key=lambda timer: timer.seconds, default=None)
+    return max(status.fired, key=lambda timer: timer.seconds, default=None)
 
 
 def job_run_by(step: TraceStep) -> str | None:
@@ -156,8 +163,8 @@ def job_run_by(step: TraceStep) -> str | None:
     """
     if not str(step.consumed).startswith(JOB):
         return None
-    scene = lives_around(step)[0][step.arguments["node"]].scene
-    return scene.jobs[job_position(str(step.consumed))]
+    status = logs_around(step)[0][step.arguments["node"]].status
+    return status.jobs[job_position(str(step.consumed))]
 
 
 def timeout_headline(step: TraceStep) -> str:
@@ -170,16 +177,16 @@ def timeout_headline(step: TraceStep) -> str:
     name = step.arguments["node"]
     if job := job_run_by(step):
         return f"{name}: the job {job} runs"
-    if (scene := timeout_scene(step)) is None:
+    if (status := timeout_status(step)) is None:
         return f"{name} resumes"
     # The fault `early_timeouts` fires a timer that should have waited for the messages in flight.
     early = " early, while a message is in flight" * (step.action == "timeout too early")
     # With the setting `tick`, the clock also stops between timers.
-    if not scene.fired:
-        return f"{name}: its clock advances by {scene.seconds:g} s{early}"
-    first, *others = scene.fired
+    if not status.fired:
+        return f"{name}: its clock advances by {status.seconds:g} s{early}"
+    first, *others = status.fired
     if others:
-        return f"{name}: {len(scene.fired)} timers fire{early}"
+        return f"{name}: {len(status.fired)} timers fire{early}"
     if step.error is not None:  # the headline goes on with "and raises"
         first = first._replace(wakes=None)
     return f"{name}: {firing_text(first, early)}"
@@ -193,19 +200,19 @@ def timeout_badge(step: TraceStep) -> str:
     """
     if job := job_run_by(step):
         return f"job {job}"
-    if (scene := timeout_scene(step)) is None:
+    if (status := timeout_status(step)) is None:
         return "resumes"
-    if not scene.fired:
-        return f"+{scene.seconds:g} s"
-    return f"timer {scene.fired[0].seconds:g} s"
+    if not status.fired:
+        return f"+{status.seconds:g} s"
+    return f"timer {status.fired[0].seconds:g} s"
 
 
-def task_moves(before: Scene, after: Scene) -> Iterator[str]:
+def task_moves(before: ProgramStatus, after: ProgramStatus) -> Iterator[str]:
     """Yield a line for each task that ends, is cancelled, is new, or waits for something else.
 
     An example is "main waits for the lock self.lock at a.py:7".
     """
-    old, new = ({wait.task: str(wait) for wait in scene.waits} for scene in (before, after))
+    old, new = ({wait.task: str(wait) for wait in status.waits} for status in (before, after))
     fates = dict(after.fates)
     for task in old:
         if task in fates:
@@ -215,10 +222,10 @@ def task_moves(before: Scene, after: Scene) -> Iterator[str]:
     yield from (f"{task} {text}" for task, text in new.items() if old.get(task) != text)
 
 
-def file_changes(before: Scene, after: Scene) -> Iterator[PathText]:
-    """Yield a phrase for each file that was written, renamed or deleted between two scenes.
+def file_changes(before: ProgramStatus, after: ProgramStatus) -> Iterator[PathText]:
+    """Yield a phrase for each file that was written, renamed or deleted between two statuses.
 
-    A scene has only the contents of changed files, with None for a deleted file. So a file that
+    A status has only the contents of changed files, with None for a deleted file. So a file that
     gets the data of a deleted file is taken to be renamed. A change of an SQLite database is called
     a commit, since its bytes would tell the reader nothing.
     """
@@ -242,40 +249,40 @@ def file_changes(before: Scene, after: Scene) -> Iterator[PathText]:
 
 def pauses(step: TraceStep) -> bool:
     """Return whether a program that has run in a step is left with its loop still busy."""
-    before, after = lives_around(step)
+    before, after = logs_around(step)
     up = programs_in(step.model, step.after, only_up=True)
-    return any(after[name] is not before[name] and after[name].scene.is_paused for name in up)
+    return any(after[name] is not before[name] and after[name].status.is_paused for name in up)
 
 
 def task_changes(step: TraceStep) -> Iterator[SlotChange]:
     """Yield a step's lines on each program that ran: its timers, files, tasks, exit or pause."""
-    before, after = lives_around(step)
+    before, after = logs_around(step)
     were_up = programs_in(step.model, step.before, only_up=True)
     are_up = programs_in(step.model, step.after, only_up=True)
     for name in programs_in(step.model, step.after):
         # The program has not run in this step.
         if after[name] is before[name]:
             continue
-        scene = after[name].scene
+        status = after[name].status
         writes = [
-            SlotChange(name, str(text)).made_by(after[name].causes.of_file(text.path, scene.files))
-            for text in file_changes(before[name].scene, scene)
+            SlotChange(name, str(text)).made_by(after[name].causes.of_file(text.path, status.files))
+            for text in file_changes(before[name].status, status)
         ]
         if name not in are_up:  # it has crashed within the step
             yield from writes
             continue
         # A timeout's headline describes a single timer, but only counts several.
-        is_in_headline = step.action.startswith("timeout") and len(scene.fired) == 1
+        is_in_headline = step.action.startswith("timeout") and len(status.fired) == 1
         if not is_in_headline:
-            yield from (SlotChange(name, firing_text(timer)) for timer in scene.fired)
+            yield from (SlotChange(name, firing_text(timer)) for timer in status.fired)
         yield from writes
-        # After a restart, compare with an empty scene: all tasks are new.
-        texts = [*task_moves(before[name].scene if name in were_up else Scene(), scene)]
-        texts += (f"{task} {fate}" for task, fate in scene.fates if task == NEW_TASK)
-        if scene.has_exited and not (name in were_up and before[name].scene.has_exited):
+        # After a restart, compare with an empty status: all tasks are new.
+        texts = [*task_moves(before[name].status if name in were_up else ProgramStatus(), status)]
+        texts += (f"{task} {fate}" for task, fate in status.fates if task == NEW_TASK)
+        if status.has_exited and not (name in were_up and before[name].status.has_exited):
             texts.append("exits")
         # The timer PAUSED marks a pause for an overlap. Without it, the loop just never gets idle.
-        if scene.is_paused:
+        if status.is_paused:
             texts.append(OVERLAP if PAUSED in dict(after[name].state.timers) else PAUSE)
         yield from (SlotChange(name, text) for text in texts)
 
@@ -287,11 +294,11 @@ def cut_starts(trace: Trace) -> Iterator[str]:
     find the moment of the crash.
     """
     for name, node in programs_in(trace.model, trace.vectors[0]).items():
-        life = Life.of(node)
-        way = life.history[-1]
+        log = InputLog.of(node)
+        way = log.history[-1]
         if way.call.cut is not None:
-            effects, _ = node.merger.table.run(life.state.definition, way, is_guarded=False)
-            yield from (f"{name}: {text}" for text in file_changes(Scene(), life.scene))
+            effects, _ = node.merger.table.run(log.state.definition, way, is_guarded=False)
+            yield from (f"{name}: {text}" for text in file_changes(ProgramStatus(), log.status))
             yield f"{name}: crashes {effects.sends[-1].moment}"
 
 
@@ -301,8 +308,8 @@ def wait_records(trace: Trace, position: int) -> Iterator[dict[str, Any]]:
     "at" is the innermost line of the user's code, and "inside" the library function that it has
     called, if any. "waits_for" is None for a task that is ready to run.
     """
-    for name, scene in scenes_at(trace, position).items():
-        for wait in scene.waits:
+    for name, status in statuses_at(trace, position).items():
+        for wait in status.waits:
             inside = wait.place.inside
             yield {
                 "node": name,

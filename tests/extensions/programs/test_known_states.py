@@ -12,7 +12,7 @@ import pytest
 from roamcheck import Network, Program, check, replay
 from roamcheck.programs.globals import live_watch
 from roamcheck.programs.live.ending import EXECUTION, QUIET, SETTLING
-from roamcheck.programs.live.planned import lookout
+from roamcheck.programs.live.planned import state_matching
 from roamcheck.programs.live.planned.execution import Execution
 from roamcheck.programs.searches.deviations import epilogue
 from support.small_services import STORE, draw_service
@@ -42,7 +42,7 @@ def compare(make_network, monkeypatch, level=1):
     """Return the results with and without the short cuts, which must agree."""
     quick = check(make_network(), deviations=level)
     with monkeypatch.context() as patch:
-        patch.setattr(lookout, "BUDGET", 0)
+        patch.setattr(state_matching, "BUDGET", 0)
         patch.setattr(live_watch, "MAX_HISTORIES", 0)
         plain = check(make_network(), deviations=level)
     assert summary(quick) == summary(plain)

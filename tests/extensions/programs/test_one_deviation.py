@@ -10,7 +10,7 @@ import pytest
 
 from roamcheck import Network, Program, check
 from roamcheck.programs.live.ending import EXECUTION
-from roamcheck.programs.live.planned.lookout import Lookout
+from roamcheck.programs.live.planned.state_matching import StateMatcher
 from roamcheck.programs.searches.deviations import epilogue
 from support import one_deviation
 from support.endless_services import FAR_SEEDS, draw_endless_service
@@ -46,7 +46,7 @@ def remember(outcome):
     SEEN.add(outcome)
 
 
-def visit_unrecorded(*arguments, visit=Lookout.visit):
+def visit_unrecorded(*arguments, visit=StateMatcher.visit):
     """The property is also tried in idle states, which are no outcomes."""
     outcomes = set(SEEN)
     try:
@@ -74,7 +74,7 @@ def reached(service, level):
         harmless=[f"{__name__}.SEEN"],
     )
     SEEN.clear()
-    with patch.object(Lookout, "visit", visit_unrecorded):
+    with patch.object(StateMatcher, "visit", visit_unrecorded):
         result = check(network, deviations=level)
     assert result.ok, result
     return set(SEEN)

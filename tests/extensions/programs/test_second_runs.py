@@ -101,4 +101,4 @@ def test_the_first_use_of_a_set_runs_twice_however_late():
     assert not classes.guards.should_repeat()
     (timer,) = dict(state.timers)
     (result,) = classes.table.react(state, HandlerCall("n0", "timeout", (timer,)))
-    assert len(result.state.spares) == 2  # one from each run
+    assert len(result.state.cached_copies) == 2  # one from each run

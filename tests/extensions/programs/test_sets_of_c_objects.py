@@ -1,4 +1,4 @@
-"""A program may keep objects in a set although their class, written in C, can have no twin."""
+"""A program may keep objects in a set although their class, written in C, can have no subclass."""
 
 import asyncio
 import ctypes
@@ -6,7 +6,7 @@ import ctypes
 import pytest
 
 from roamcheck import Network, Program, check
-from roamcheck.programs.runtime.hashes import BASE_TYPE, can_have_twin
+from roamcheck.programs.runtime.hashes import BASE_TYPE, can_be_subclassed
 
 
 class Specification(ctypes.Structure):
@@ -49,5 +49,5 @@ class Holder(Program):
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_such_a_set_does_not_end_the_check(kind):
-    assert not can_have_twin(KINDS[kind])
+    assert not can_be_subclassed(KINDS[kind])
     assert check(Network({"app": Holder(kind)}, transport="tcp"), deviations=0).ok

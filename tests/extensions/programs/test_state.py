@@ -87,7 +87,7 @@ def reactions_by_two_histories(monkeypatch, network):
         twin = copy(state)
         twin.derivation = derivation
         twin.reactions = {}
-        twin.spares = []
+        twin.cached_copies = []
         for call in inputs.get(state, {}).values():
             yield [[*map(result_key, table.react(each, call))] for each in (state, twin)]
 

@@ -3,6 +3,6 @@
 Fast runs use live objects, with no checks of determinism. So their steps are taken again on the
 guarded model.
 
-A *suspicion* is a liveness property that stayed unmet for long, although no cycle shows that it
-always will.
+A liveness property that stayed unmet for long is only suspected to fail, unless a cycle shows that
+it always will stay unmet.
 """

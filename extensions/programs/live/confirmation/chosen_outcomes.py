@@ -1,8 +1,8 @@
 """Speed up the confirmation of a failing run, by computing only the outcomes that the run took.
 
 A live run is repeated on the guarded model. That model normally computes all outcomes of a handler
-call, and memoizes them in its *table*. A program cannot be copied, so each further outcome repeats
-all its earlier inputs. In a long run, that takes quadratic time.
+call, and memoizes them in a table. A program cannot be copied, so each further outcome repeats all
+its earlier inputs. In a long run, that takes quadratic time.
 
 The live run has a choice sequence for each call. Only that sequence's outcome is computed here. The
 resulting paths are real, but the model then lacks some alternatives. A cycle that always ignores

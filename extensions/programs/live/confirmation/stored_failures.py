@@ -1,9 +1,9 @@
 """Write and read the file of a failing run that is not confirmed yet.
 
-A trace identifies each outcome by the digest of a state, which only the slow model of `check` (the
-*guarded* model) can compute. This file can be written as soon as a run fails. It has a trace's
-header and steps, with empty digests. The header's "unconfirmed" entry lists the choices made at the
-start and in each step, which suffice to repeat the run.
+A trace identifies each outcome by the digest of a state, which only the guarded model, which is
+slow, can compute. This file can be written as soon as a run fails. It has a trace's header and
+steps, with empty digests. The header's "unconfirmed" entry lists the choices made at the start and
+in each step, which suffice to repeat the run.
 """
 
 from __future__ import annotations

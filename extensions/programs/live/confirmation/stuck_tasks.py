@@ -1,6 +1,6 @@
 """Decide where to end the trace of a run that seems to hang.
 
-If a heartbeat keeps running, a hung run has no last step. But at some point it is *stuck*: some
+If a heartbeat keeps running, a hung run has no last step. But at some point it is stuck: some
 asyncio tasks never wake again, and the others only return to lines at which they have waited
 before. This module finds that point in the run's final, fault-free phase.
 """

@@ -1,7 +1,7 @@
 """List the ways to add one more delay, fault or reordering to a run, for `check --deviations`.
 
 The natural event is the one that comes next if nothing goes wrong. A plan's level is the total cost
-of its deviations. To *offer* a deviation is to give the search a new plan that includes it.
+of its deviations. `offer` gives the search a new plan that includes one more deviation.
 
 Every enabled event and every option of a choice is offered, so a high enough level reaches any run.
 A deviation usually costs one, but two if it is unlikely to show anything new. An example is
@@ -25,9 +25,9 @@ from roamcheck.programs.live.schedule import Schedule
 from roamcheck.programs.runtime.sockets.endpoint import END_OF_FILE, NO_SPLIT
 
 from .holds import Hold
-from .landings import INPUTS
 from .lengths import Lengthening
 from .plans import Delay, Fork, IdleState, Move, Plan, Point, Take
+from .racing_inputs import INPUTS
 from .start_up import StartUp
 
 FREE = 0  # the cost of another form of a deviation that the plan already has

@@ -1,8 +1,8 @@
 """Detect that a value in the user's code is nearing a limit, so that a run does not stop too early.
 
 A value's *margin* is its distance from the limit: 3 for `len(batch) >= 10` with seven items (see
-`programs/runtime/time/margins.py`). The value *approaches* the limit while its margin keeps setting
-new *lows*. So a count of idle seconds that each heartbeat resets approaches only until the first
+`programs/runtime/time/margins.py`). The value approaches the limit while its margin keeps reaching
+a new minimum. So a count of idle seconds that each heartbeat resets approaches only until the first
 heartbeat.
 
 A run must go on while a count approaches, since only more rounds bring the count there. It need not
@@ -23,7 +23,7 @@ from roamcheck.programs.runtime.time.dates import UNITS
 from roamcheck.programs.runtime.time.margins import Limit, Margin
 
 NOISE = 0.001  # smaller changes of a margin are ignored, since each reading moves a clock
-TREND = 3  # the number of lows needed to estimate when the limit will be reached
+TREND = 3  # the number of minima needed to estimate when the limit will be reached
 CLOCK_TOLERANCE = 0.35  # a reading in whole seconds may be off by one in three
 
 
@@ -34,47 +34,48 @@ class Approach:
     began: int
     latest: int  # the time of the least margin
     may_be_count: bool
-    lows: int = 1
-    interval: int = 0  # the time between the last two lows
-    trend_time: int = -1  # when `lows` reached TREND
+    minima: int = 1
+    interval: int = 0  # the time between the last two minima
+    trend_time: int = -1  # when `minima` reached TREND
     has_receded: bool = False
-    reads_clock: bool = False  # whether a clock was read in the step of the latest low
+    reads_clock: bool = False  # whether a clock was read in the step of the latest minimum
 
     def note(self, margin: Margin, now: int, reads_clock: bool) -> None:
         self.has_receded |= margin.size > self.least + NOISE
         if margin.size >= self.least - NOISE:
             # Move `began` forward while the value has not started to change.
-            if self.lows == 1 and margin.size <= self.least + NOISE:
+            if self.minima == 1 and margin.size <= self.least + NOISE:
                 self.began = now
             return
         if now > self.latest:
-            self.lows += 1
+            self.minima += 1
             self.interval = now - self.latest
             self.latest = now
         self.least = margin.size
         self.may_be_count = margin.may_be_count
         self.reads_clock = reads_clock
-        if self.lows == 1:
+        if self.minima == 1:
             self.first = margin.size
-        elif self.lows == TREND:
+        elif self.minima == TREND:
             self.trend_time = now
 
     def goes_on(self, now: int) -> bool:
         """Return whether the value is still approaching its limit.
 
-        A margin that has also risen needs TREND lows, since a sawtooth can set two lows by chance.
+        A margin that has also risen needs TREND minima, since a sawtooth can reach two minima by
+        chance.
         """
-        if self.lows < (TREND if self.has_receded else 2):
+        if self.minima < (TREND if self.has_receded else 2):
             return False
         return now - self.latest <= 2 * max(self.interval, self.period)
 
     @property
     def period(self) -> int:
-        return max(1, (self.latest - self.began) // (self.lows - 1))
+        return max(1, (self.latest - self.began) // (self.minima - 1))
 
     @property
     def stride(self) -> float:
-        return (self.first - self.least) / (self.lows - 1)
+        return (self.first - self.least) / (self.minima - 1)
 
     @property
     def rounds_left(self) -> int:
@@ -131,7 +132,7 @@ class Approaches:
         """
         spare = EXECUTION.last_step - QUIET.steps - self.stretch.steps
         return any(
-            each.lows <= TREND or self.stretch.steps_until(each.due, now) <= spare
+            each.minima <= TREND or self.stretch.steps_until(each.due, now) <= spare
             for each in self.counts(now)
         )
 

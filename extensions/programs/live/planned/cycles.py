@@ -8,8 +8,8 @@ The search tries each deviation in each round. The same deviation in a later rou
 echo has the same effects as in the first round, only later. That matters only if the effects last
 until the deadline: a late reply may start a backoff that ends just as the job comes.
 
-A run is *steady* once it repeats with the cycle's period again. An echo that is steady before the
-deadline can be skipped.
+An echo can be skipped if the run reaches a steady state before the deadline, and so repeats with
+the cycle's period again.
 
 Without a fixed deadline, states simply repeat. It then suffices to compare the states in which two
 deviations begin.

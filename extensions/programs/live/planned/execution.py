@@ -40,10 +40,8 @@ from .cycles import Repeats
 from .goals import Goals
 from .holds import Hold
 from .known_states import KnownStates, Trail
-from .landings import followers, landings, may_overlap, merges
 from .lengths import Reactions
 from .log import DeviationLog
-from .lookout import Lookout
 from .plans import (
     PASSING,
     START,
@@ -59,9 +57,11 @@ from .plans import (
     Take,
     checksum,
 )
+from .racing_inputs import followers, may_overlap, merges, racing_inputs
 from .routine import Routine
 from .scheduled_points import FaultPointPlanner, jump_towards, unreached_limits
 from .start_up import StartUp
+from .state_matching import StateMatcher
 
 SERIALS_PER_POINT = 1_000_000  # more event serials than a run uses before a scheduled fault point
 
@@ -136,9 +136,9 @@ class Execution:
         self.refused: set[EventKey] = set()  # the events that have proved disabled in this state
         self.starved: Timer | None = None
         self.failing_when_calm: list[str] = []  # properties that fail if the run ends here
-        self.lookout: Lookout | None = None
+        self.matcher: StateMatcher | None = None
         if known is not None and not self.alternatives.room:
-            self.lookout = Lookout(known, self.alternatives, self.goals, self.reactions)
+            self.matcher = StateMatcher(known, self.alternatives, self.goals, self.reactions)
         self.is_foreseen = False  # whether the run ended early, at a state explored before
         self.has_used_time = True  # whether a program may have read the time since deviating
         if not self.moves:
@@ -185,8 +185,8 @@ class Execution:
             self.has_used_time = self.repeats.has_used_time()
         if self.is_foreseen:
             return end
-        if self.lookout is not None and end in PASSING:
-            self.lookout.finish(end)
+        if self.matcher is not None and end in PASSING:
+            self.matcher.finish(end)
         if self.margins is not None and end in PASSING and self.plan.habits.has_loops:
             self.look_ahead(end)
         if end in (End.CALM, End.STEP_BOUND) and not self.start_up.has_waited_in_vain:
@@ -238,9 +238,9 @@ class Execution:
         the run's end, when the clock jumps ahead.
         """
         is_unmet = self.goals.suspected or self.goals.unjudged or self.failing_when_calm
-        if self.lookout is None or self.end not in PASSING or is_unmet or self.starved:
+        if self.matcher is None or self.end not in PASSING or is_unmet or self.starved:
             return None
-        return self.lookout.trail if self.habits == self.plan.habits else None
+        return self.matcher.trail if self.habits == self.plan.habits else None
 
     @property
     def branches(self) -> list[Plan]:
@@ -283,8 +283,8 @@ class Execution:
                 self.alternatives.offer(Prolong(self.point), cost=USUAL)
                 return end
             may_join = is_idle and not self.repeats.must_go_on
-            if self.lookout is not None and may_join:
-                end = self.lookout.look(self.routine)
+            if self.matcher is not None and may_join:
+                end = self.matcher.look(self.routine)
                 self.is_foreseen = end is not None
                 if self.is_foreseen:
                     return end
@@ -341,20 +341,20 @@ class Execution:
                 alternatives.delay(self.point, event, ready, cost=FREE if is_free else USUAL)
         if event is None:
             return End.REST
-        met = [] if self.moves else self.offer_landings(event)
+        met = [] if self.moves else self.offer_races(event)
         if not self.take_and_vary(event, Take(self.point, event.key), possible, met):
             self.refused.add(event.key)
             del alternatives.plans[offered:]
         return None
 
-    def offer_landings(self, natural: Event) -> list[Event]:
+    def offer_races(self, natural: Event) -> list[Event]:
         """Offer to end each delay just before the event `natural`.
 
         Return the delayed inputs that may also arrive while that event is being handled.
         """
         met = []
         for hold in self.holds:
-            for held in landings(hold, natural, self.schedule):
+            for held in racing_inputs(hold, natural, self.schedule):
                 if hold.has_been_passed:  # otherwise the delay has had no effect yet
                     self.alternatives.offer(Take(self.point, held.key), cost=FREE)
                 if may_overlap(held, natural):

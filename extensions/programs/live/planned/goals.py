@@ -2,7 +2,7 @@
 
 A property passes if it was true for the latter half of the steps since the last deviation.
 Otherwise the run gets a long, fault-free extension (`FaultFreePhase`). A property that is still
-unmet then is *suspected* to fail.
+unmet then is suspected to fail.
 """
 
 from __future__ import annotations

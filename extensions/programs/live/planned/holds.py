@@ -1,6 +1,6 @@
 """Track a delay that the search has injected into a run, and choose the next length to try.
 
-A `Hold` keeps back the events of one *source*, such as one direction of a connection. Two lengths
+A `Hold` keeps back the events of one source, such as one direction of a connection. Two lengths
 differ if a timer fires during one and not during the other. The timers are not known in advance, so
 each run with a delay proposes the next longer delay. `lengths.py` adds lengths between two timers'
 deadlines.

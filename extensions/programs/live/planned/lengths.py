@@ -8,8 +8,8 @@ There are three rules:
   comparison. So if a program reads its clock after a delay, try the longest delay before the next
   timer fires. That finds any bug that appears from some length on.
 * Some bugs need a length within a window, as when a server frees a lease after 3 s but its holder
-  uses it for 5 s. The window usually begins where the programs change their *reaction*: what they
-  send and await right after the delay. So if two lengths get different reactions, bisect the *span*
+  uses it for 5 s. The window usually begins where the programs change their reaction: what they
+  send and await right after the delay. So if two lengths get different reactions, bisect the span
   between them.
 """
 

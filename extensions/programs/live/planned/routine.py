@@ -1,8 +1,8 @@
 """Decide when to stop a run of programs that never finish, such as those that send heartbeats.
 
 The first run goes on to the length bound of `programs/live/ending.py`. Timers that still recur
-there count as *endless*, and are stored in `Habits`. Later runs end early, once only endless timers
-have fired for a long time. Endless streams of messages are treated alike.
+there are taken to be endless, and are stored in `Habits`. Later runs end early, once only endless
+timers have fired for a long time. Endless streams of messages are treated alike.
 
 A run waits for the other timers to fire. The exception is a *leftover*: a library's long timer that
 expired in the first run too, such as aiohttp's five-minute request timeout on a WebSocket.

@@ -119,7 +119,7 @@ class FaultPointPlanner:
 
     def limit_changes(self, routine: Routine) -> Iterator[Change]:
         for limit, each in routine.approaches.by_limit.items():
-            if each.lows == 1 or (each.lows < TREND and each.rounds_left > 1):
+            if each.minima == 1 or (each.minima < TREND and each.rounds_left > 1):
                 continue
             if each.rounds_left == 1 or not each.goes_on(self.schedule.now):
                 closest = each.latest
@@ -174,7 +174,7 @@ def unreached_limits(routine: Routine, plan: Plan, now: int) -> Iterator[Limit]:
     """
     visited = {place for each in plan.scheduled_points for place in each.places}
     for limit, each in routine.approaches.by_limit.items():
-        if each.lows >= TREND and each.goes_on(now) and each.rounds_left > 1:
+        if each.minima >= TREND and each.goes_on(now) and each.rounds_left > 1:
             # A counter of seconds looks like a clock reading, but clock jumps do not advance it.
             # Assume such a counter if a scheduled fault point has already missed this limit.
             is_left_behind = limit.place in visited and not plan.cost

@@ -4,10 +4,10 @@ Real TLS would put random keys into every state, and OpenSSL's objects cannot be
 object inside an `ssl.SSLObject` is replaced, while asyncio and anyio run as usual above it. Nothing
 marks the bytes as TLS, so a mock server needs no certificate.
 
-As in TLS, the side that closes sends a *notice* ("close notify") and waits for the peer to close
-too. Data that arrives meanwhile is an error. A socket without asyncio's TLS layer answers the
-notice at once. asyncio stops waiting after 30 s, but the search may fire any timer early, so every
-close could fail. That timer therefore starts only if the peer leaves the notice unread.
+As in TLS, the side that closes sends a `close_notify` alert and waits for the peer to close too.
+Data that arrives meanwhile is an error. A socket without asyncio's TLS layer answers the alert at
+once. asyncio stops waiting after 30 s, but the search may fire any timer early, so every close
+could fail. That timer therefore starts only if the peer leaves the alert unread.
 
 Asking for a result of the handshake, such as the peer's certificate, ends the check with an error.
 A user who knows the answer can stub that method of `ssl.SSLObject`.
@@ -149,7 +149,7 @@ class PlainSession:
 
     def require_input(self) -> None:
         """Raise `SSLWantReadError` unless data or the end of file has arrived."""
-        if self.incoming.data.endswith(CLOSE_NOTIFY):  # no socket has turned the notice into EOF
+        if self.incoming.data.endswith(CLOSE_NOTIFY):  # no socket has turned the alert into EOF
             self.incoming.data = self.incoming.data.removesuffix(CLOSE_NOTIFY)
             self.incoming.write_eof()
         if not self.incoming.pending and not self.incoming.eof:
@@ -161,7 +161,7 @@ class PlainSession:
             return
         effects = handler_effects("ssl")
         frames = running_frames(sys._getframe())
-        if CLOSERS.isdisjoint(map(function_name, frames)):  # plain bytes may follow the notice
+        if CLOSERS.isdisjoint(map(function_name, frames)):  # plain bytes may follow the alert
             place = place_in(frames)
             warning = UNWRAPS.format(name=effects.name, place=f" at {place.line}" if place else "")
             precision_of(effects).warnings.setdefault(
@@ -283,7 +283,7 @@ def socket_of(protocol: Any) -> Socket | None:
 
 
 def start_shutdown(_node: object, protocol: Any) -> None:
-    """Begin asyncio's TLS shutdown, but postpone its timeout until the peer ignores the notice.
+    """Begin asyncio's TLS shutdown, but postpone its timeout until the peer ignores the alert.
 
     A timeout that the program has changed from the default runs as usual.
     """
@@ -304,7 +304,7 @@ def start_timer(protocol: Any) -> None:
 
 
 def eof_received(_node: object, protocol: Any) -> bool | None:
-    """Run asyncio's `eof_received`, and tell the peer if its notice stays unanswered.
+    """Run asyncio's `eof_received`, and tell the peer if its alert stays unanswered.
 
     That happens if reading is paused: asyncio then keeps the connection open.
     """

@@ -1,6 +1,6 @@
 """Keep a program's timers from firing if the settings `clock_limit` or `dormant_timers` say so.
 
-Background work, such as a loop that counts its rounds, makes new states forever. *Silencing* its
+Background work, such as a loop that counts its rounds, makes new states forever. Silencing its
 timers lets the search end. A silenced timer never fires, but stays in the state until it is
 cancelled.
 

@@ -2,8 +2,8 @@
 
 The checker warns if a program branches on a time that could really have been later. It cannot track
 a `datetime`, its text or `int(time.time())`, which may also pass through messages, files and
-databases. But every wall clock starts at `EPOCH`, in 2024, so such a *date* can be recognized by
-its value. A value that is mistaken for a date can only cause a warning.
+databases. But every wall clock starts at `EPOCH`, in 2024, so such a date can be recognized by its
+value. A value that is mistaken for a date can only cause a warning.
 """
 
 from __future__ import annotations

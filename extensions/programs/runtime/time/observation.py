@@ -2,7 +2,7 @@
 
 A property is a user's condition on states. It runs between steps, when no program is running. So if
 it calls `time.time()`, the call stack must show whose clock is meant. In `a.lease.is_held()`,
-`self` belongs to the program `a`, its *owner*, so `a`'s clock is read. A function such as
+`self` belongs to the program `a`, which owns it, so `a`'s clock is read. A function such as
 `one_leader(a, b)` has no single owner. It can read the time only if all clocks move together.
 
 The reading is usually a stand-in, which reports its uses. The search then keeps apart any two

@@ -110,7 +110,7 @@ class Readings:
         self.waiting_calls = 0  # how many readings have only turned a delay into a deadline
         self.absolute_uses = 0  # counts uses of the absolute time, as in a UUID or a file's date
         self.latest = EPOCH  # the latest of all readings and the deadlines computed from them
-        self.is_exposed = False  # whether code outside asyncio has got a stand-in
+        self.has_given_stand_in = False  # whether code outside asyncio has got a stand-in
         self.found: set[Moment] | None = None  # collects a state's readings during `rank_readings`
         self.is_patient = False  # the setting `patient`: no delay shows on this clock
         self.dormant_functions: tuple[str, ...] = ()  # the setting `dormant_timers`
@@ -127,7 +127,7 @@ class Readings:
         """
         if self.precision.has_common_clock:
             return self.drift > 0
-        return self.is_exposed or not self.has_stand_ins
+        return self.has_given_stand_in or not self.has_stand_ins
 
     def time_uses(self) -> tuple[int, ...]:
         """Return counters that grow whenever the program may learn the time from a common clock."""
@@ -297,9 +297,9 @@ class Readings:
     def expose(self) -> None:
         """Until the step ends, watch for code that recognizes a stand-in, as by `type(t)`."""
         if self.has_stand_ins:
-            self.is_exposed = True
+            self.has_given_stand_in = True
             # The audit will also run this node with real floats.
-            self.precision.exposed.add(self.name)
+            self.precision.stand_in_users.add(self.name)
             watch(self)
 
     # ---- remembering more ------------------------------------------------------------------------

@@ -1,12 +1,12 @@
 """Run the search that tries all executions with a few delays or faults, and collect its findings.
 
 The search goes level by level: first no deviation, then one, and so on. For each execution it
-follows a plan. It can pause and resume, so that a command can let it take *turns* with another
+follows a plan. It can pause and resume, so that a command can let it take turns with another
 search.
 
 The two searches share results, but not a model, since only this one needs all nodes' clocks to
 advance together. Each trace therefore records which version of the model it replays on. The model
-is *rebuilt* whenever a step shows that it lacks something, such as a finer clock.
+is rebuilt whenever a step shows that it lacks something, such as a finer clock.
 """
 
 from __future__ import annotations
@@ -54,12 +54,12 @@ from roamcheck.programs.live.planned.plans import End
 from roamcheck.programs.searches.crash_traces import with_crash_trace
 
 from .epilogue import Epilogues
+from .extra_checks import COMPARED, SearchCoverage
 from .housekeeping import housekeeping_notes
 from .levels import DeviationSearch
 from .outcomes import PlanOutcome, outcome_of
 from .progress import level_name, position, share_done
 from .runner import PlanRunner, failing, failure_of
-from .scrutiny import COMPARED, SearchCoverage
 from .workers import PlanWorkers, knowledge
 
 ENGINE = "deviations"  # as results and traces name it
@@ -336,9 +336,9 @@ class Driver:
             if not execution.plan.moves:
                 self.housekeeping = (*housekeeping_notes(execution),)
             search.accept(outcome)
-        if runner.scrutiny is not None:
-            runner.scrutiny.examine(execution.run, is_sampled)
-            if runner.scrutiny.is_outdated:
+        if runner.extra_checks is not None:
+            runner.extra_checks.examine(execution.run, is_sampled)
+            if runner.extra_checks.is_outdated:
                 self.restart()
                 self.unconfirmed.by_run.clear()
                 raise RebuildWith(NOTHING_LEARNED)

@@ -1,7 +1,8 @@
 """Fast-forward an execution to a distant timer, so that delays and faults can be tried there.
 
 A plan may have a scheduled fault point at a distant time, such as a token's expiry
-(`live/planned/scheduled_points.py`). The clock jumps ahead to get there.
+(`live/planned/scheduled_points.py`). The clock jumps over rounds of the programs' loops to get
+there.
 
 A jump can break a correct program, whose heartbeats then seem to be missing. So the first run
 reaches the scheduled fault point with no other delay or fault. If that fails, it is repeated with

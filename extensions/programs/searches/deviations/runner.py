@@ -25,9 +25,9 @@ from roamcheck.programs.live.planned.plans import Plan
 from roamcheck.programs.model.nodes import precision_in
 
 from .epilogue import Epilogues
+from .extra_checks import ExtraChecks, SearchCoverage, model_with_extra_checks
 from .fast_forward import fast_forward
 from .outcomes import PlanOutcome
-from .scrutiny import Scrutiny, SearchCoverage, scrutinized_model
 
 UNREACHED = "nothing fails at the limit or timer at {place}, which is too far to reach"
 UNWATCHED = "no value nears a limit in code that could not be watched, as after a stack overflow"
@@ -55,9 +55,9 @@ class PlanRunner:
         if coverage is None:
             self.live = LiveModel(builder, ledger)
         else:
-            self.live = scrutinized_model(builder, ledger, coverage)
+            self.live = model_with_extra_checks(builder, ledger, coverage)
         self.confirmer = Confirmer(self.live, unconfirmed)
-        self.scrutiny = None if coverage is None else Scrutiny(self.confirmer, coverage)
+        self.extra_checks = None if coverage is None else ExtraChecks(self.confirmer, coverage)
 
     def execute(
         self,

@@ -1,6 +1,6 @@
 """Serialize the results of `sweep --deviations` as JSON, for the sweep's output folder.
 
-An *outcome* summarizes the execution of one plan.
+A `PlanOutcome` summarizes the execution of one plan.
 
 A stored file is untrusted, so pickle is not used. The JSON can name only the records and
 enumerations that outcomes are made of. `Point(3, None)` is stored as `["Point", 3, null]`.

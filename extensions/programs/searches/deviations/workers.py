@@ -79,7 +79,7 @@ def knowledge(runner: PlanRunner) -> frozenset[Hashable]:
     # Use `vars`, so that a new attribute is included automatically.
     records = {
         **vars(nodes.precision),
-        **(vars(runner.scrutiny.coverage) if runner.scrutiny else {}),
+        **(vars(runner.extra_checks.coverage) if runner.extra_checks else {}),
         "owned": [*guards.shared.owned],
         "observed": [*guards.observed_warnings(), *nodes.findings.warnings],
         "deferred": layout.deferred_timers,
@@ -129,8 +129,8 @@ class Speculator:
             execution = runner.execute(plan, level)
             if failing(execution) or execution.end is End.LOST:
                 return None
-            if runner.scrutiny is not None:
-                runner.scrutiny.examine(execution.run, is_sampled=False)
+            if runner.extra_checks is not None:
+                runner.extra_checks.examine(execution.run, is_sampled=False)
             runner.live.builder.verify()
             outcome = outcome_of(execution, runner.live)
         except MemoryError:

@@ -2,7 +2,7 @@ r"""Shorten a long message for a trace, but keep the parts in which it differs f
 
 A trace may have two messages that are nearly the same, such as a request and its retry. The reader
 needs to see how they differ. So a long text keeps its two ends, and each place where it differs
-from a similar text (a *peer*), with the word before that place:
+from a similar text, with the word before that place:
 
     b'CHARGE customer=c1 currency…key=7f3a…amount=5\n'
 """
@@ -27,23 +27,23 @@ MIN_SIMILARITY = 0.6  # what difflib calls a close match
 TOKEN = re.compile(rf"\\x..|\\.|[\w-]{{1,{MAX_WORD}}}|.")  # an escape, a word or a sign
 
 
-def abridged(text: str, peers: Sequence[str]) -> str:
-    """Shorten `text` to about `LIMIT` characters, or more if needed to show how `peers` differ."""
+def abridged(text: str, other_texts: Sequence[str]) -> str:
+    """Shorten `text` to about `LIMIT` characters, or more to show how `other_texts` differ."""
     if len(text) <= LIMIT:
         return text
-    return with_differences(text, peers) or f"{text[: LIMIT - TAIL - 1]}…{text[-TAIL:]}"
+    return with_differences(text, other_texts) or f"{text[: LIMIT - TAIL - 1]}…{text[-TAIL:]}"
 
 
-def with_differences(text: str, peers: Sequence[str]) -> str | None:
-    """Shorten `text` to its two ends and the places where it differs from similar `peers`.
+def with_differences(text: str, other_texts: Sequence[str]) -> str | None:
+    """Shorten `text` to its two ends and the places where it differs from similar `other_texts`.
 
-    Return None if no peer is similar. `peers` must be sorted, since only the neighbours of `text`
-    are compared.
+    Return None if no text is similar. `other_texts` must be sorted, since only the neighbours of
+    `text` are compared.
     """
-    index = bisect_left(peers, text)
-    neighbours = [peer for peer in peers[max(0, index - 2) : index + 3] if peer != text]
-    found = sorted((differences(text, peer) for peer in neighbours), key=len)
-    # If there are too many differences, keep those from the most similar peer.
+    index = bisect_left(other_texts, text)
+    neighbours = [each for each in other_texts[max(0, index - 2) : index + 3] if each != text]
+    found = sorted((differences(text, similar) for similar in neighbours), key=len)
+    # If there are too many differences, keep those from the most similar text.
     spans = [*dict.fromkeys(span for spans in found for span in spans)][:MAX_DIFFERENCES]
     if not spans:
         return None
@@ -58,11 +58,11 @@ def with_differences(text: str, peers: Sequence[str]) -> str | None:
     return result
 
 
-def differences(text: str, peer: str) -> list[Span]:
-    """Return where `text` differs from a similar `peer`; nothing if it is not similar."""
-    shared = sum(takewhile(bool, map(str.__eq__, text, peer)))
+def differences(text: str, similar: str) -> list[Span]:
+    """Return where `text` differs from `similar`; nothing if it is not similar."""
+    shared = sum(takewhile(bool, map(str.__eq__, text, similar)))
     start = max(0, shared - WINDOW // 2)
-    own, other = (TOKEN.findall(each[start : start + WINDOW]) for each in (text, peer))
+    own, other = (TOKEN.findall(each[start : start + WINDOW]) for each in (text, similar))
     matcher = SequenceMatcher(None, own, other)
     if matcher.ratio() < MIN_SIMILARITY:
         return []

@@ -3,9 +3,9 @@
 By default, the input arrives when nothing else is left to do. But some bugs need an exact order: a
 late write may do harm only between a read and the next write.
 
-So the delayed input may also arrive just before a *rival*: another input of the same receiver. It
-may overlap the rival, so that one arrives while the other is being handled. It may also arrive with
-the inputs that queued up behind it. Each case counts as a single delay.
+So the delayed input may also arrive just before another input of the same receiver. The two may
+overlap, so that one arrives while the other is being handled. It may also arrive with the inputs
+that queued up behind it. Each case counts as a single delay.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from .holds import Hold
 INPUTS = (Rank.JOB, Rank.MESSAGE, Rank.TIMER)
 
 
-def landings(hold: Hold, natural: Event, schedule: Schedule) -> Iterator[Event]:
+def racing_inputs(hold: Hold, natural: Event, schedule: Schedule) -> Iterator[Event]:
     """Yield the delayed events that may arrive just before `natural`, the next event due."""
     if schedule.now < hold.end or natural.rank not in INPUTS:
         return
@@ -42,19 +42,19 @@ def is_rival(natural: Event, held: Event, hold: Hold, schedule: Schedule) -> boo
     return not (is_overdue and is_program(schedule.run.node(held.node).node))
 
 
-def may_overlap(late: Event, rival: Event) -> bool:
-    """Return whether a delayed input may overlap `rival` and still count as a single delay.
+def may_overlap(late: Event, other: Event) -> bool:
+    """Return whether a delayed input may overlap `other` and still count as a single delay.
 
     Two inputs overlap if one arrives while the receiver still handles the other. Data and the
-    results of executor jobs may overlap each other. A rival timer may be overlapped too, though not
-    by an attempt to connect. Opening and closing connections are otherwise left out, since they
-    would multiply the runs for little gain.
+    results of executor jobs may overlap each other. A timer may be overlapped too, though not by an
+    attempt to connect. Opening and closing connections are otherwise left out, since they would
+    multiply the runs for little gain.
     """
-    if late.node != rival.node or late.rank is Rank.TIMER:
+    if late.node != other.node or late.rank is Rank.TIMER:
         return False
-    if rival.rank is Rank.TIMER:
+    if other.rank is Rank.TIMER:
         return late.key.request is None or has_content(late)
-    return has_content(late) and has_content(rival)
+    return has_content(late) and has_content(other)
 
 
 def has_content(event: Event) -> bool:

@@ -1,8 +1,8 @@
 """End a run of asyncio programs early if it reaches a state whose future is known.
 
-A *visit* is a moment at which the programs have nothing to do but wait for timers. At each visit,
-the state is looked up among those of earlier runs (`known_states.py`), and of this run. A state
-that recurs within a run will recur for ever, unless a program has used the clock's value in
+Whenever the programs have nothing to do but wait for timers, the run records a `Visit` to that
+state. It looks the state up among those of earlier runs (`known_states.py`), and of this run. A
+state that recurs within a run will recur for ever, unless a program has used the clock's value in
 between.
 """
 
@@ -39,7 +39,7 @@ class Position(NamedTuple):
     fired: int
 
 
-class Lookout:
+class StateMatcher:
     def __init__(
         self, known: KnownStates, alternatives: Alternatives, goals: Goals, reactions: Reactions
     ) -> None:

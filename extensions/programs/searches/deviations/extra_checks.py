@@ -1,8 +1,8 @@
 """Check the executions of `check --deviations` closely enough to justify a verdict of `holds`.
 
-The sampler's random runs claim nothing, so they take shortcuts that may miss a failure. Here
-every property is fully evaluated in every state. The guards' hook also watches every step, so that
-the *guards*, which detect side effects and nondeterminism, know all code that runs.
+The sampler's random runs claim nothing, so they take shortcuts that may miss a failure. Here every
+property is fully evaluated in every state. The guards' hook also watches every step, so that the
+*guards*, which detect side effects and nondeterminism, know all code that runs.
 
 Two mistakes show only by comparison: a program that behaves differently on the same inputs, and a
 property that mutates the node that it is given. So a sample of the executions is run again, with
@@ -71,7 +71,7 @@ class ThoroughObserver(ProgramObserver):
                     self.coverage.triggered.add(name)
 
 
-def scrutinized_model(
+def model_with_extra_checks(
     builder: NetworkBuilder, ledger: RunLedger, coverage: SearchCoverage
 ) -> LiveModel:
     live = LiveModel(
@@ -93,7 +93,7 @@ def scrutinized_model(
     return live
 
 
-class Scrutiny:
+class ExtraChecks:
     def __init__(self, confirmer: Confirmer, coverage: SearchCoverage) -> None:
         self.confirmer = confirmer
         self.live = confirmer.live

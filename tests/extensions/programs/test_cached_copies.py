@@ -106,14 +106,14 @@ def joined(program):
     return table, second, meeting
 
 
-def test_a_state_is_restored_from_the_nearest_spare_of_any_history(no_collections):
+def test_a_state_is_restored_from_the_nearest_cached_copy_of_any_history(no_collections):
     table, second, meeting = joined(Diamond())
-    table.drop_spares()
-    spare = second.peek()
+    table.drop_cached_copies()
+    cached_copy = second.peek()
     calls = table.calls
-    assert meeting.restore() is spare
+    assert meeting.restore() is cached_copy
     assert table.calls == calls + 1
-    assert meeting.describe_change(spare) is None
+    assert meeting.describe_change(cached_copy) is None
 
 
 class Ignoring(Diamond):
@@ -163,22 +163,22 @@ class Hiding(Program):
 
 
 def test_a_difference_between_histories_restarts_the_search(monkeypatch, no_collections):
-    keep = restoring.RerunState.keep_spare
+    keep = restoring.RerunState.cache_copy
 
     def keep_one(state, node):
-        state.spares.clear()  # so that the second run of a step has the state's own history
+        state.cached_copies.clear()  # so that the second run of a step has the state's own history
         keep(state, node)
 
-    monkeypatch.setattr(restoring.RerunState, "keep_spare", keep_one)
+    monkeypatch.setattr(restoring.RerunState, "cache_copy", keep_one)
     result = check(Network({"p": Hiding()}))
     assert result.stats.complete
     assert result.stats.states == 3
 
 
-def test_a_spare_that_a_finalizer_has_changed_is_not_used(no_collections):
+def test_a_cached_copy_that_a_finalizer_has_changed_is_not_used(no_collections):
     _, state = started(Littering())
     gc.collect(0)
-    assert [spare.node().count for spare in state.spares] == [-1, -1]
+    assert [cached_copy.node().count for cached_copy in state.cached_copies] == [-1, -1]
     assert state.restore().count == 0
 
 
@@ -227,7 +227,7 @@ class Holding(Program):
         garbage.append(garbage)
 
 
-def test_a_spare_is_not_used_after_a_collection_even_if_it_looks_the_same(no_collections):
+def test_a_cached_copy_is_not_used_after_a_collection_even_if_it_looks_the_same(no_collections):
     _, state = started(Holding())
     gc.collect(0)
     program = state.restore()
@@ -293,5 +293,5 @@ class Reader(Program):
 
 def test_repeated_inputs_get_the_real_files_if_the_model_asks_for_them():
     _, state = started(Reader(), harmless=["open"])
-    state.spares.clear()
+    state.cached_copies.clear()
     assert state.describe_change(state.restore()) is None

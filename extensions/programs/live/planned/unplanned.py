@@ -1,9 +1,9 @@
 """Run asyncio programs with delays and faults that are chosen during the run, for random testing.
 
 A planned run places each deviation by its number of steps from the start. Dropping one would
-displace all later ones. Here each deviation has a *cue* instead, such as "the third time that a
-message from a to b is next". Most cues keep their meaning when another deviation is dropped, so a
-failing run can be shrunk.
+displace all later ones. Here each deviation is triggered by a condition instead, such as "the third
+time that a message from a to b is next". Most triggers keep their meaning when another deviation is
+dropped, so a failing run can be shrunk.
 """
 
 from __future__ import annotations
@@ -30,32 +30,32 @@ from .plans import START, Delay, End, Habits, Plan, Take
 STEPS_PER_NODE = 250  # the step limit grows per node, or starting up could exhaust it
 
 
-class Cue(NamedTuple):
+class Trigger(NamedTuple):
     source: Source  # the source of the next event; empty at the start and if no event is left
     visit: int
     position: int | None = None  # of a choice in the step's choice sequence
 
 
-Decisions = Mapping[Cue, Take | Delay | int]  # a number is the option of a choice
+Decisions = Mapping[Trigger, Take | Delay | int]  # a number is the option of a choice
 
 
-class Prompter:
+class Chooser:
     """Tells a run which deviations to take, from recorded `decisions`. With none, it takes none."""
 
     def __init__(self, decisions: Decisions, last_point: int = 0) -> None:
         self.decisions = decisions
         self.last_point = last_point  # before this point, the run goes on even if it only repeats
 
-    def move(self, execution: ImprovisedExecution, natural: Event | None) -> Take | Delay | None:
-        move = self.decisions.get(execution.cue)
+    def move(self, execution: UnplannedExecution, natural: Event | None) -> Take | Delay | None:
+        move = self.decisions.get(execution.trigger)
         return None if move is None or isinstance(move, int) else move
 
-    def option(self, cue: Cue, kind: DeviationKind | None, count: int) -> int:
-        """Return the index of the option to take at `cue`, out of `count`.
+    def option(self, trigger: Trigger, kind: DeviationKind | None, count: int) -> int:
+        """Return the index of the option to take at `trigger`, out of `count`.
 
         `kind` is None if the choice is only a detail of a fault.
         """
-        option = self.decisions.get(cue)
+        option = self.decisions.get(trigger)
         return option % count if isinstance(option, int) else 0
 
 
@@ -63,15 +63,15 @@ class OutOfSteps(Exception):
     """Ends the final, fault-free phase of a run that has reached `max_steps`."""
 
 
-class ImprovisedExecution(Execution):
+class UnplannedExecution(Execution):
     def __init__(
-        self, live: LiveModel, prompter: Prompter, habits: Habits, max_steps: int | None
+        self, live: LiveModel, chooser: Chooser, habits: Habits, max_steps: int | None
     ) -> None:
-        self.prompter = prompter
+        self.chooser = chooser
         self.max_steps = max_steps
-        self.decisions: dict[Cue, Take | Delay | int] = {}
+        self.decisions: dict[Trigger, Take | Delay | int] = {}
         self.fault_points: list[int] = []  # the points since the last move that allow a fault
-        self.cue = Cue((), 0)
+        self.trigger = Trigger((), 0)
         self.visits = Counter[Source]()
         self.choice_counts = Counter[DeviationKind | None]()
         self.taking: Take | None = Take(START, key=None)  # None while steps are only probed
@@ -123,7 +123,7 @@ class ImprovisedExecution(Execution):
 
     @override
     def calm_end(self, event: Event) -> End | None:
-        return None if self.point.number < self.prompter.last_point else super().calm_end(event)
+        return None if self.point.number < self.chooser.last_point else super().calm_end(event)
 
     @override
     def decide(self, event: Event | None) -> End | None:
@@ -132,20 +132,20 @@ class ImprovisedExecution(Execution):
             return End.STEP_BOUND
         source = () if event is None else event.source
         self.visits[source] += 1
-        self.cue = Cue(source, self.visits[source])
-        if self.is_out_of_steps or (move := self.prompter.move(self, event)) is None:
+        self.trigger = Trigger(source, self.visits[source])
+        if self.is_out_of_steps or (move := self.chooser.move(self, event)) is None:
             if any(map(self.schedule.may_take, self.faults())):
                 self.fault_points.append(self.point.number)
             return super().decide(event)
         if event is None or event.rank is Rank.ENVIRONMENT:
             self.run.check_rest()
         if not self.mishap():
-            self.improvise(move._replace(point=self.point), event)
+            self.add_deviation(move._replace(point=self.point), event)
         return None
 
-    def improvise(self, move: Take | Delay, natural: Event | None) -> None:
+    def add_deviation(self, move: Take | Delay, natural: Event | None) -> None:
         """Make a move, unless it turns out to be disabled."""
-        self.decisions[self.cue] = move
+        self.decisions[self.trigger] = move
         self.fault_points.clear()
         self.plan = self.plan._replace(moves=(*self.plan.moves, move))
         holds = len(self.holds)
@@ -179,12 +179,12 @@ class ImprovisedExecution(Execution):
         elif choice.options[0] is END_OF_FILE or is_detail(self.taking, choice):
             kind = None
         self.choice_counts[kind] += 1
-        cue = self.cue._replace(position=len(self.choice_source.taken))
+        trigger = self.trigger._replace(position=len(self.choice_source.taken))
         # Deviations must stop at some point, or the run would have no fault-free end to judge.
-        if kind is not None and self.taking.point.number > self.prompter.last_point:
+        if kind is not None and self.taking.point.number > self.chooser.last_point:
             return 0
-        if option := self.prompter.option(cue, kind, len(choice.options)):
-            self.decisions[cue] = option
+        if option := self.chooser.option(trigger, kind, len(choice.options)):
+            self.decisions[trigger] = option
             if kind is not None:
                 self.chosen.append(kind)
         return option

@@ -13,7 +13,7 @@ class Idle(Node):
     pass
 
 
-def poke(node, state):
+def poke(node, a):
     return Change()
 
 
@@ -25,6 +25,6 @@ def test_an_old_label_finds_the_partial_at_its_position(position, poked):
     a, b, c = (partial(poke, name) for name in "abc")
     network = Network({name: Idle() for name in "abc"}, moves=[a], may=[b, c], at_most=2)
     recorded = SimpleNamespace(kind="happens", arguments=[("move", position)] if position else [])
-    model = load(network).builder().build()
+    model = load(network).with_model(lambda model: model)
     steps = [step for step in model.steps if had_label(step, recorded)]
     assert [dict(step.arguments)["node"] for step in steps] == poked

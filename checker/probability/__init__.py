@@ -5,6 +5,5 @@ step's message is lost. `reachability.py` bounds the probability under the best 
 scheduler.
 
 In each state, the *scheduler* picks a *choice*, which is usually one step of the model. An *end
-component* is a set of states in which a scheduler can stay forever. A *sweep* here is one pass that
-recomputes every state's value from the values of its successors.
+component* is a set of states in which a scheduler can stay forever.
 """

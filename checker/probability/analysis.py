@@ -38,9 +38,9 @@ from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.guards.barrier import as_callback
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-from .coins import keys_of, validate_loss
 from .deferrals import refuse_observable_deferrals
 from .interval import PRECISION
+from .loss_pairs import keys_of, validate_loss
 from .rates import Loss, format_loss
 from .result import NOTHING_KNOWN, ProbabilityResult, PropertyProbability
 from .search import LossSearch
@@ -299,7 +299,7 @@ class AnalysisRun:
             elif search.layer == 0 and not search.is_complete:
                 # Evaluate the properties early. That may restart the search, which is cheapest now.
                 for prop in self.properties.values():
-                    self.current_estimates().objective(prop, search.coins.rates[0])
+                    self.current_estimates().objective(prop, search.loss_pairs.rates[0])
         if search.is_complete and search.is_too_deep:
             self.stopped = f"the limit of depth {search.depth_limit}"
 
@@ -344,7 +344,7 @@ class AnalysisRun:
         estimates = self.current_estimates()
         label = self.builder.system.label(prop.name)
         self.report(f"solving {label} at loss {format_loss(self.analysis.losses[index])}")
-        found = estimates.probability(prop, self.search.coins.rates[index])
+        found = estimates.probability(prop, self.search.loss_pairs.rates[index])
         self.table[index][prop.name] = found
         self.analysis.interrupted |= estimates.interrupted
         return found
@@ -358,7 +358,7 @@ class AnalysisRun:
     def count_losses(self, index: int, prop: Property) -> None:
         """Record the fewest lost messages that allow a violation, if any number does."""
         # Cap the rates: at a rate of 1, a loss is the only outcome and would go uncounted.
-        rates = [min(rate, 0.5) for rate in self.search.coins.rates[index]]
+        rates = [min(rate, 0.5) for rate in self.search.loss_pairs.rates[index]]
         needed = self.current_estimates().objective(prop, rates).needed_losses
         if needed is not None:
             self.needed_losses[index][prop.name] = needed
@@ -368,7 +368,7 @@ class AnalysisRun:
         estimates = self.current_estimates()
         states = len(self.search.expanded)
         negligible = max(value for least, value in NEGLIGIBLE.items() if states >= least)
-        for index, rates in enumerate(self.search.coins.rates):
+        for index, rates in enumerate(self.search.loss_pairs.rates):
             for prop in self.listed():
                 found = self.enter(index, prop)
                 for lower, upper in (found.min_bounds, found.max_bounds):

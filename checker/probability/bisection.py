@@ -1,19 +1,19 @@
 """Tighten the bounds on probabilities by bisection, where ordinary iteration is too slow.
 
-Each state's value is its probability of reaching a goal. Sweeps converge slowly in a strongly
+Each state's value is its probability of reaching a goal. Iterations converge slowly in a strongly
 connected component (SCC) that is rarely left.
 
-So we guess values near the middle of the bounds, and sweep. If no value falls, the guess is a lower
-bound, since more sweeps would raise it to the solution. If none rises, it is an upper bound. A few
-sweeps suffice if the SCC's states mix quickly.
+So we guess values near the middle of the bounds, and iterate. If no value falls, the guess is a
+lower bound, since more iterations would raise it to the solution. If none rises, it is an upper
+bound. A few iterations suffice if the SCC's states mix quickly.
 
-A sweep may move a value by only 1e-18. A float near 0.5 would lose that change, but a float near 0
-keeps it. The SCC's values are nearly equal, so we bring them near 0 by subtracting one offset from
-all of them. The equations stay valid.
+An iteration may move a value by only 1e-18. A float near 0.5 would lose that change, but a float
+near 0 keeps it. The SCC's values are nearly equal, so we bring them near 0 by subtracting one
+offset from all of them. The equations stay valid.
 
 The offset is the value of an often visited state. It cannot be simply the median value, because
-most states are reached only after several message losses. Their values differ by far more than a
-sweep moves them.
+most states are reached only after several message losses. Their values differ by far more than an
+iteration moves them.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ MOST_GUESSES = 1200  # enough to come down from 1 to the smallest probabilities
 
 
 def bisect_scc(bounds: Bounds, scc: int, patience: int) -> None:
-    """Tighten the bounds of an SCC until they are precise, or `patience` sweeps confirm nothing."""
+    """Tighten an SCC's bounds until they are precise, or `patience` iterations are in vain."""
     states = bounds.states(scc)
     inside = slice(states.start, states.stop)
     exits = bounds.exits(scc)
@@ -53,7 +53,7 @@ def bisect_scc(bounds: Bounds, scc: int, patience: int) -> None:
         guess.upper[exits] = np.nextafter(bounds.upper[exits] - high_shift, np.inf)
 
         width = upper[home] - lower[home]
-        for sweep in range(patience):
+        for iteration in range(patience):
             bounds.poll()
             old_low = low.copy()
             old_high = high.copy()
@@ -65,9 +65,9 @@ def bisect_scc(bounds: Bounds, scc: int, patience: int) -> None:
             if has_risen or has_fallen:
                 break
             # Rounding can keep moving a few values the wrong way, so that no guess is confirmed.
-            # Late sweeps therefore only lower `low` and only raise `high`. If the guess was right,
+            # So late iterations only lower `low` and only raise `high`. If the guess was right,
             # the values soon stop moving, which confirms it.
-            if 2 * sweep >= patience:
+            if 2 * iteration >= patience:
                 np.minimum(low, old_low, out=low)
                 np.maximum(high, old_high, out=high)
         if upper[home] - lower[home] >= 0.9 * width:

@@ -14,7 +14,7 @@ import numpy as np
 from roamcheck.checker.engines.compiled.storage.arrays import Mask
 from roamcheck.model.interface import Property
 
-from .graph import UNEXPLORED, LossGraph, Process
+from .graph import UNEXPLORED, DecisionProcess, LossGraph
 from .interval import Interval
 from .iteration import Poll
 from .objectives import Objective, Objectives
@@ -43,7 +43,7 @@ class Estimates:
         """Build the process for these loss rates if it is new, and return its key in `shapes`."""
         key = tuple(rate if rate in (0, 1) else None for rate in rates)
         if key not in self.shapes:
-            self.shapes[key] = Objectives(self.graph.process.with_certain_coins(rates))
+            self.shapes[key] = Objectives(self.graph.process.without_impossible_outcomes(rates))
         return key
 
     def objective(self, prop: Property, rates: Sequence[float]) -> Objective:
@@ -52,7 +52,9 @@ class Estimates:
             self.objectives[shape, prop.name] = self.shapes[shape].of(prop)
         return self.objectives[shape, prop.name]
 
-    def reach(self, process: Process, goal: Mask, avoided: Mask | None = None) -> Reachability:
+    def reach(
+        self, process: DecisionProcess, goal: Mask, avoided: Mask | None = None
+    ) -> Reachability:
         """Return the problem of reaching `goal` without passing through `avoided`."""
         if avoided is None:
             avoided = np.zeros_like(goal)
@@ -77,7 +79,7 @@ class Estimates:
             raise KeyboardInterrupt
         self.observe()
 
-    def greatest(self, process: Process, goal: Mask, rates: Sequence[float]) -> Interval:
+    def greatest(self, process: DecisionProcess, goal: Mask, rates: Sequence[float]) -> Interval:
         return self.bound(self.reach(process, goal).greatest_hit, rates) if goal.any() else ZERO
 
     def unexplored(self, rates: Sequence[float]) -> float:

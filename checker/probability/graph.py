@@ -1,8 +1,8 @@
 """Turn the explored states of a model with message loss into a Markov decision process (MDP).
 
 On a lossy channel, a choice has two successors: one if the message is delivered, and one if it is
-lost. A biased coin decides between them. If either case has several outcomes, each pair of outcomes
-is a choice. Picking a pair before the toss is equivalent to picking one outcome after it.
+lost. The loss rate decides between them. If either case has several outcomes, each pair of outcomes
+is a choice. Picking a pair before chance decides is equivalent to picking one outcome afterwards.
 
 The module also finds the fair end components, in which a fair scheduler can stay.
 """
@@ -34,7 +34,7 @@ from roamcheck.model.interface import Predicate, Property, PropertyKind, StepCon
 from roamcheck.nodes.errors import UsageError
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
-from .coins import NO_TOSS
+from .loss_pairs import UNPAIRED
 from .mdp import Mdp, end_components
 from .search import HELD, RAISED, LossSearch
 
@@ -125,8 +125,8 @@ class LossGraph:
 
     def warnings(self, properties: Iterable[Property]) -> Iterator[CodedWarning]:
         """Yield warnings that the probabilities may mislead, such as a loss rate without effect."""
-        tossed = self.step[self.process.edge[self.process.mdp.coin != 0]]
-        yield from self.search.coins.idle_rates(distinct(tossed).tolist())
+        lossy = self.step[self.process.edge[self.process.mdp.rate_index != 0]]
+        yield from self.search.loss_pairs.idle_rates(distinct(lossy).tolist())
         for prop in properties:
             if prop.vacuity_note and not prop.predicates and not prop.premise:
                 yield vacuity_warning(prop.name, prop.vacuity_note)
@@ -140,13 +140,13 @@ class LossGraph:
             elif prop.premise and not self.failing(prop.premise, self.quiescent).any():
                 yield vacuity_warning(prop.name, str(prop.vacuity_note))
 
-    def decision_process(self, initial: Integers) -> Process:
+    def decision_process(self, initial: Integers) -> DecisionProcess:
         """Build the MDP, by pairing each delivery with the losses of that message in that state."""
-        coins = self.search.coins
-        is_loss = np.array(coins.is_loss, bool)[self.step]
-        toss = np.array(coins.toss, np.int64)[self.step]
-        key = pairs(self.source, toss - NO_TOSS)
-        losses = np.flatnonzero(is_loss & (toss != NO_TOSS))
+        loss_pairs = self.search.loss_pairs
+        is_loss = np.array(loss_pairs.is_loss, bool)[self.step]
+        pair_id = np.array(loss_pairs.pair_id, np.int64)[self.step]
+        key = pairs(self.source, pair_id - UNPAIRED)
+        losses = np.flatnonzero(is_loss & (pair_id != UNPAIRED))
         losses = losses[np.argsort(key[losses], kind="stable")]
         edges = np.flatnonzero(~is_loss)
         first = np.searchsorted(key[losses], key[edges])
@@ -154,36 +154,36 @@ class LossGraph:
         self.deferred = losses[~is_member(key[losses], np.sort(key[edges]))]
         # A delivery may lack a matching loss in a TOML scenario, which can exempt kinds of message.
         # In a user's network, it means that the loss was deferred, which is not supported.
-        if self.model.semantics.runs_handlers and np.any((number == 0) & (toss[edges] != NO_TOSS)):
+        lacks_loss = (number == 0) & (pair_id[edges] != UNPAIRED)
+        if self.model.semantics.runs_handlers and lacks_loss.any():
             raise UsageError(
                 "probability cannot take a `returned` whose message a synchronous receiver defers"
             )
         repeats = np.maximum(number, 1)
         edge = np.repeat(edges, repeats)
-        is_tossed = np.repeat(number > 0, repeats)
+        is_lossy = np.repeat(number > 0, repeats)
         position = np.arange(len(edge)) + np.repeat(first - (np.cumsum(repeats) - repeats), repeats)
         delivered = self.target[edge]
         lost = delivered.copy()
-        tossed = position[is_tossed]
-        losing = losses[tossed]
-        lost[is_tossed] = self.target[losing]
+        lossy = position[is_lossy]
+        losing = losses[lossy]
+        lost[is_lossy] = self.target[losing]
         step = self.step[edge]
-        coin_of_step = np.array(coins.coin, np.int32)
-        coin = np.where(is_tossed, coin_of_step[step], 0)
+        rate_index = np.where(is_lossy, np.array(loss_pairs.rate_index, np.int32)[step], 0)
         root = self.count + ROOT
         source = np.append(self.source[edge], np.full(len(initial), root))
         mdp = Mdp(
             first_choice=np.searchsorted(source, np.arange(self.size + 1)),
             delivered=np.append(delivered, initial),
             lost=np.append(lost, initial),
-            coin=np.append(coin, np.zeros_like(initial)),
+            rate_index=np.append(rate_index, np.zeros_like(initial)),
         )
         edge = np.append(edge, np.zeros_like(initial))  # never read: the root is on no cycle
-        return Process(self, mdp, root, state=np.arange(self.size), edge=edge)
+        return DecisionProcess(self, mdp, root, state=np.arange(self.size), edge=edge)
 
 
 @dataclass(frozen=True)
-class Process:
+class DecisionProcess:
     """An MDP over the states of `graph`, or over copies of them with extra bits of history."""
 
     graph: LossGraph
@@ -192,10 +192,10 @@ class Process:
     state: Integers  # by state: the one of `graph` that it stands for
     edge: Integers  # by choice: the edge of `graph` that it takes if nothing is lost
 
-    def with_certain_coins(self, rates: Sequence[float]) -> Self:
+    def without_impossible_outcomes(self, rates: Sequence[float]) -> Self:
         """Return the process without the outcomes that a rate of 0 or 1 makes impossible."""
         mdp = self.mdp
-        rate = np.array(rates)[mdp.coin]
+        rate = np.array(rates)[mdp.rate_index]
         delivered = np.where(rate == 1, mdp.lost, mdp.delivered)
         lost = np.where(rate == 0, mdp.delivered, mdp.lost)
         return replace(self, mdp=replace(mdp, delivered=delivered, lost=lost))
@@ -274,7 +274,7 @@ class Process:
             first_choice=offsets,
             delivered=np.array(targets[::2], np.int32),
             lost=np.array(targets[1::2], np.int32),
-            coin=self.mdp.coin[choices],
+            rate_index=self.mdp.rate_index[choices],
         )
         product = replace(self, mdp=mdp, initial=0, state=states, edge=self.edge[choices])
         return product, [bits for _, bits in found]
@@ -284,7 +284,7 @@ class Process:
 class Components:
     """A set of disjoint end components of a process."""
 
-    process: Process
+    process: DecisionProcess
     number: Integers  # by state; -1 if it is in none
     is_inner: Mask  # by choice: it stays in its component
 

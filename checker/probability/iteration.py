@@ -1,8 +1,8 @@
 """Bound the probability of reaching a goal in a Markov decision process (MDP), by iteration.
 
-Each state has a lower and an upper bound. A sweep applies the Bellman equations to both, and sweeps
-repeat until the bounds meet (interval iteration). Every result is rounded outwards, so the bounds
-are sound at any moment.
+Each state has a lower and an upper bound. Each iteration applies the Bellman equations to both,
+until the bounds meet (interval iteration). Every result is rounded outwards, so the bounds are
+sound at any moment.
 
 Strongly connected components (SCCs) are solved one at a time. An SCC's *exits* are the outside
 states that it leads to.
@@ -53,14 +53,14 @@ class Bounds:
         self.is_entry = is_entry
         self.maximize = maximize
         self.poll = poll
-        self.rate = np.zeros(len(mdp.coin))  # by choice
-        is_tossed = mdp.delivered != mdp.lost
-        self.rate[is_tossed] = used = np.asarray(rates, float)[mdp.coin[is_tossed]]
+        self.rate = np.zeros(len(mdp.rate_index))  # by choice
+        is_lossy = mdp.delivered != mdp.lost
+        self.rate[is_lossy] = used = np.asarray(rates, float)[mdp.rate_index[is_lossy]]
         if not ((used > 0) & (used < 1)).all():
             raise ValueError(f"expected rates strictly between 0 and 1, found {rates}")
         self.lower = np.zeros(mdp.states)
         self.upper = np.ones(mdp.states)
-        self.is_guess = False  # if so, the values need not be bounds, and a sweep may loosen them
+        self.is_guess = False  # if so, the values need not be bounds, and iterating may loosen them
         # The relative width that an SCC may add for each of its states. Widths add up along a path.
         self.tolerance = min(1e-13, WIDEST / mdp.states)
 
@@ -70,9 +70,10 @@ class Bounds:
     def iterate(self, first_scc: int, end_scc: int, patience: int) -> int:
         """Solve a range of SCCs. Return the first that converges too slowly, or else `end_scc`.
 
-        An SCC is too slow if `patience` sweeps do not halve its widest interval. With a patience of
-        0, each SCC gets one sweep. A state's value is a weighted average of the exits' values. So
-        it starts within their range, and need not become more precise than they are.
+        An SCC is too slow if `patience` iterations do not halve its widest interval. With a
+        patience of 0, each SCC gets one iteration. A state's value is a weighted average of the
+        exits' values. So it starts within their range, and need not become more precise than they
+        are.
         """
         return iterate_intervals(
             self.mdp.first_choice,

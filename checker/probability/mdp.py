@@ -20,20 +20,20 @@ SEARCH_LIMITS = (1, 8, 64, 512, 4096)
 
 @dataclass(frozen=True)
 class Mdp:
-    """An MDP in which each choice has two successors, and a biased coin picks between them."""
+    """An MDP in which each choice has two successors, and a loss rate decides between them."""
 
     first_choice: Integers  # each state's offset into the arrays below, and then their length
     delivered: Integers  # by choice: the successor with probability 1 - rate
     lost: Integers  # by choice: the successor with probability rate; `delivered` if none is lost
-    coin: Integers  # by choice: an index into the rates
+    rate_index: Integers  # by choice: an index into the rates
 
     @classmethod
     def from_choices(
-        cls, states: int, source: Integers, delivered: Integers, lost: Integers, coin: Integers
+        cls, states: int, source: Integers, delivered: Integers, lost: Integers, index: Integers
     ) -> Mdp:
-        """Build an MDP from choices in any order."""
+        """Build an MDP from choices in any order. `index` has their `rate_index`."""
         order = np.argsort(source, kind="stable")
-        columns = (column[order].astype(np.int32) for column in (delivered, lost, coin))
+        columns = (column[order].astype(np.int32) for column in (delivered, lost, index))
         return cls(_offsets(source, states), *columns)
 
     @property
@@ -53,7 +53,8 @@ class Mdp:
     def quotient(self, block: Integers, kept: Mask | Integers) -> Mdp:
         """Return the MDP of the `kept` choices, with each state replaced by its `block`."""
         source, delivered, lost = (block[c[kept]] for c in (self.source, self.delivered, self.lost))
-        return Mdp.from_choices(int(block.max()) + 1, source, delivered, lost, self.coin[kept])
+        states = int(block.max()) + 1
+        return Mdp.from_choices(states, source, delivered, lost, self.rate_index[kept])
 
 
 def sccs(mdp: Mdp) -> tuple[I64, I64]:
@@ -206,9 +207,9 @@ def _cut_off_closed_sets(mdp: Mdp, kept: Mask, changed: list[int]) -> None:
 
 def _entering(mdp: Mdp) -> tuple[I64, I64]:
     """Return the choices that may lead to each state: offsets by state, and the choices."""
-    tossed = np.flatnonzero(mdp.lost != mdp.delivered)
-    choices = np.concatenate([np.arange(len(mdp.delivered)), tossed])
-    targets = np.concatenate([mdp.delivered, mdp.lost[tossed]]).astype(np.int64)
+    lossy = np.flatnonzero(mdp.lost != mdp.delivered)
+    choices = np.concatenate([np.arange(len(mdp.delivered)), lossy])
+    targets = np.concatenate([mdp.delivered, mdp.lost[lossy]]).astype(np.int64)
     # Sorting the pairs as single numbers is several times faster than `argsort`.
     return _offsets(targets, mdp.states), np.sort(targets << 32 | choices) & 0xFFFFFFFF
 

@@ -23,7 +23,7 @@ from roamcheck.checker.verdicts.failures import NO_EXCEPTION
 from roamcheck.model.interface import Predicate, Property, PropertyKind
 from roamcheck.nodes.violation import Violation
 
-from .graph import EXCEPTION, OUT_OF_BOUNDS, UNEXPLORED, Components, Process
+from .graph import EXCEPTION, OUT_OF_BOUNDS, UNEXPLORED, Components, DecisionProcess
 from .mdp import fewest_losses
 
 
@@ -31,7 +31,7 @@ from .mdp import fewest_losses
 class Objective:
     """A property, expressed as sets of states of a Markov decision process."""
 
-    process: Process
+    process: DecisionProcess
     bad: Mask  # states with a violation, or from which a fair scheduler can force one
     unknown: Mask  # states whose successors were not explored
     find_good: Callable[[], Mask]
@@ -51,7 +51,7 @@ class Objective:
 class Objectives:
     """Builds the `Objective` of each property, and caches the process's end components."""
 
-    def __init__(self, process: Process) -> None:
+    def __init__(self, process: DecisionProcess) -> None:
         self.process = process
         self.graph = process.graph
         self.unknown = self.graph.only(UNEXPLORED, OUT_OF_BOUNDS, EXCEPTION)

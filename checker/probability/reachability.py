@@ -5,8 +5,8 @@ maximal end component into one state. The equations then have one solution, whic
 from above and below.
 
 Next, `iteration.py` solves the strongly connected components (SCCs), successors first. That takes
-about 1/p sweeps if a cycle is left with probability p. So a slow SCC is handed to `bisection.py`
-and `policy_iteration.py`. If these give up too, the bounds stay wide.
+about 1/p iterations if a cycle is left with probability p. So a slow SCC is handed to
+`bisection.py` and `policy_iteration.py`. If these give up too, the bounds stay wide.
 
 The least probability of missing the goal is solved separately, since 1 minus a large probability
 would lose its digits.
@@ -29,7 +29,7 @@ from .policy_iteration import solve_scc
 # The first three states of the simplified MDP. MISS and HIT have no choices.
 MISS, HIT, START = range(3)
 
-# How many sweeps may pass without halving an SCC's intervals. Policy iteration costs thousands.
+# How many iterations may pass without halving an SCC's intervals. Policy iteration costs thousands.
 PATIENCE = 24
 GUESS_PATIENCE = 512
 LAST_PATIENCE = 4096  # when policy iteration has given up
@@ -142,4 +142,4 @@ def _without_self_loops(mdp: Mdp) -> Mdp:
     """
     delivered = np.where(mdp.delivered == mdp.source, mdp.lost, mdp.delivered)
     lost = np.where(mdp.lost == mdp.source, mdp.delivered, mdp.lost)
-    return Mdp(mdp.first_choice, delivered, lost, mdp.coin)
+    return Mdp(mdp.first_choice, delivered, lost, mdp.rate_index)

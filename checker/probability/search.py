@@ -22,7 +22,7 @@ from roamcheck.checker.engines.memoized.memo_tables import Case, Row, make_preco
 from roamcheck.checker.support.interrupts import check_interrupt
 from roamcheck.model.interface import Disabled, Model, PropertyKind, fire
 
-from .coins import Coins
+from .loss_pairs import LossPairs
 from .rates import Loss
 
 # Special targets of edges. A third, PRUNED, stands for a state that violates the state constraint.
@@ -66,7 +66,7 @@ class LossSearch(MemoizedSearch):
 
     def prepare(self, losses: Sequence[Loss]) -> None:
         """Build the tables that are indexed by step. Call it again if the model gains steps."""
-        self.coins = Coins(self.model, losses)
+        self.loss_pairs = LossPairs(self.model, losses)
         self.constraints = {
             index: precondition
             for index, step in enumerate(self.model.steps)
@@ -113,8 +113,8 @@ class LossSearch(MemoizedSearch):
                 raise
             steps, targets, is_active = self.fire_past_exceptions(i)
         queued = self.queued
-        is_loss = self.coins.is_loss
-        deliveries = self.coins.deliveries
+        is_loss = self.loss_pairs.is_loss
+        deliveries = self.loss_pairs.deliveries
         for k, target in enumerate(targets):
             if target in queued:
                 continue

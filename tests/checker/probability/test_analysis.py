@@ -161,11 +161,11 @@ def test_retransmission_of_returned_messages():
     assert found == approx((expected, expected))
 
 
-# ---- the coin ------------------------------------------------------------------------------------
+# ---- one loss ------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("order", ["fifo", "any"])
-def test_each_message_gets_its_own_toss(order):
+def test_each_message_is_lost_independently(order):
     assert extremes(pipe(2, 1, 3, order=order), gets_one) == approx((P, P))
     assert extremes(pipe(1, 2, 1, order=order), gets_one) == approx((P * P, P * P))
 
@@ -189,7 +189,7 @@ def test_the_scheduler_picks_a_handlers_outcome():
 
 
 @pytest.mark.parametrize("order", ["fifo", "any"])
-def test_a_duplicate_gets_a_toss_of_its_own(order):
+def test_a_duplicate_is_lost_independently(order):
     assert extremes(pipe(duplicates=2, order=order), gets_one) == approx((P**3, P))
     unlimited = pipe(1, 1, duplicates=ALL, order=order, sink=LatestOnly)
     assert extremes(unlimited, gets_one) == approx((0, P * P))
@@ -255,7 +255,7 @@ def test_a_deferred_message_is_refused_if_its_loss_would_show(network, effect):
 
 
 @pytest.mark.parametrize(("source", "latency"), [(Mute, None), (Impatient, (1, 2))])
-def test_a_deferred_message_is_tossed_once(source, latency):
+def test_a_deferred_message_risks_loss_once(source, latency):
     network = waiting(source(), order="any", latency=latency)
     assert extremes(network, gets_one) == approx((1 - Q * Q, 1 - Q * Q))
     assert not solve(network).warnings
@@ -282,7 +282,7 @@ def test_a_message_is_lost_on_arrival_and_the_result_says_so():
     assert "messages are lost independently, on arrival" in result.assumptions
 
 
-def test_a_message_in_flight_at_a_disconnect_is_returned_without_a_toss():
+def test_a_message_in_flight_at_a_disconnect_is_returned_and_never_lost():
     def is_accounted_for(source, sink):
         return bool(source.back or sink.got)
 
@@ -318,7 +318,7 @@ class Datagrams(Program, asyncio.DatagramProtocol):
             transport.sendto(bytes([1]), ("sink", 9))
 
 
-def test_datagrams_of_programs_are_tossed():
+def test_datagrams_of_programs_can_be_lost():
     network = Network({"source": Datagrams(), "sink": Datagrams()}, when_quiescent=[gets_one])
     assert extremes(network, gets_one)[0] == approx(P * P)
 

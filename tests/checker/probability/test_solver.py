@@ -21,14 +21,16 @@ def go_on():
 
 
 def build(rows):
-    """`rows` lists each state's choices as (delivered, lost, coin)."""
+    """`rows` lists each state's choices as (delivered, lost, rate_index)."""
     choices = [(state, *choice) for state, row in enumerate(rows) for choice in row]
     return Mdp.from_choices(len(rows), *np.array(choices, int).reshape(-1, 4).T)
 
 
 def reachability(rows):
     mdp = build(rows)
-    return Reachability(mdp, START, np.arange(len(rows)) == GOAL, np.ones(len(mdp.coin), bool))
+    return Reachability(
+        mdp, START, np.arange(len(rows)) == GOAL, np.ones(len(mdp.rate_index), bool)
+    )
 
 
 def random_rows(rng, states):
@@ -50,10 +52,10 @@ def exact_hit(rows, rates):
     best = Fraction(0)
     for scheduler in product(*rows[START:]):
         chain = {}
-        for state, (delivered, lost, coin) in enumerate(scheduler, START):
+        for state, (delivered, lost, rate_index) in enumerate(scheduler, START):
             chain[state] = row = [Fraction(0)] * len(rows)
-            row[delivered] += 1 - Fraction(rates[coin])
-            row[lost] += Fraction(rates[coin])
+            row[delivered] += 1 - Fraction(rates[rate_index])
+            row[lost] += Fraction(rates[rate_index])
         for state in reversed(range(START, len(rows))):
             row = chain.pop(state)
             leaves = 1 - row[state]
@@ -89,7 +91,7 @@ def test_end_components_are_the_maximal_sets_that_can_be_toured():
     rng = random.Random(1)
     for _ in range(60):
         mdp = build(random_rows(rng, 7))
-        allowed = np.array([rng.random() < 0.9 for _ in mdp.coin])
+        allowed = np.array([rng.random() < 0.9 for _ in mdp.rate_index])
         choices = np.column_stack([mdp.source, mdp.delivered, mdp.lost]).tolist()
         expected = np.zeros(len(choices), bool)
         components = []
@@ -119,7 +121,7 @@ def test_bisection_alone_is_sound(rates, monkeypatch):
         assert_solves(reachability(rows), rates, exact_hit(rows, rates), width=1)
 
 
-def walk(positions, phases=1, coins=(0,)):
+def walk(positions, phases=1, rate_indices=(0,)):
     """A delivery leads up, a loss down. Waiting changes the phase; position 0 is the start."""
 
     def state(position, phase):
@@ -131,7 +133,10 @@ def walk(positions, phases=1, coins=(0,)):
     for i, phase in product(range(positions), range(phases)):
         wait = state(i, phase + 1)
         rows.append(
-            [(wait, wait, 0), *((state(i + 1, phase), state(i - 1, phase), c) for c in coins)]
+            [
+                (wait, wait, 0),
+                *((state(i + 1, phase), state(i - 1, phase), c) for c in rate_indices),
+            ]
         )
     return rows
 
@@ -140,7 +145,7 @@ def walk(positions, phases=1, coins=(0,)):
 def test_a_random_walk_has_the_odds_of_the_gamblers_ruin(rates):
     ratio = Fraction(min(rates)) / (1 - Fraction(min(rates)))
     hit = Fraction(1, 601) if ratio == 1 else (1 - ratio) / (1 - ratio**601)
-    assert_solves(reachability(walk(600, coins=(0, 1))), rates, hit, width=1e-7)
+    assert_solves(reachability(walk(600, rate_indices=(0, 1))), rates, hit, width=1e-7)
 
 
 @pytest.mark.parametrize("phases", [1, 3, 20])
@@ -149,7 +154,7 @@ def test_end_components_of_a_walk_take_few_searches_for_sccs(phases, monkeypatch
     sccs = graphs.sccs
     monkeypatch.setattr(graphs, "sccs", lambda mdp: searches.append(mdp) or sccs(mdp))
     mdp = build(walk(100, phases))
-    label, stays = end_components(mdp, np.ones(len(mdp.coin), bool))
+    label, stays = end_components(mdp, np.ones(len(mdp.rate_index), bool))
     by_position = label[START:].reshape(100, phases)
     assert sorted(by_position[:, 0]) == list(range(100))
     assert (by_position == by_position[:, :1]).all()
@@ -174,7 +179,7 @@ def test_rare_exits_race_in_a_loop(length, rate):
 
 
 def test_a_gain_below_the_rounding_error_of_one_step_is_found():
-    # A retry leads to the goal with the first coin, or with the second, which is twice as likely.
+    # A retry leads to the goal at the first rate, or at the second, which is twice as likely.
     rows = [[], [], [(3, 4, 0), (3, 4, 1)], [(2, 5, 0)], [(3, GOAL, 0)], [(2, TRAP, 0)]]
     for rates in [(1e-40, 2e-40), (2e-40, 1e-40)]:
         assert_solves(reachability(rows), rates, exact_hit(rows, rates))
@@ -257,5 +262,5 @@ def test_choices_that_no_longer_matter_need_no_more_digits(rates, monkeypatch):
     # High up in this walk, a policy could linger for 1e300 steps at no visible cost.
     monkeypatch.setattr("roamcheck.checker.probability.policy_iteration.MOST_DIGITS", 250)
     monkeypatch.setattr(solver, "LAST_PATIENCE", 1)
-    lower, upper = reachability(walk(2000, coins=(0, 1))).greatest_hit(rates, go_on)
+    lower, upper = reachability(walk(2000, rate_indices=(0, 1))).greatest_hit(rates, go_on)
     assert (lower, upper) == pytest.approx((4 / 7, 4 / 7), rel=1e-9)

@@ -1,7 +1,7 @@
 """Assign a loss rate to each channel, and pair each delivery of a message with its loss.
 
 The model has one step that delivers a message, and another that loses it. To compute probabilities,
-the two are treated as the outcomes of one toss of a biased coin.
+the two are treated as the outcomes of one probabilistic transition.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from .rates import Key, Loss, rates_by_label
 
-NO_TOSS = -1
+UNPAIRED = -1
 # The action that loses a message, by the action that delivers it.
 LOSING = {"deliver": "lose", "deliver again later": "lose duplicate"}
 
@@ -46,22 +46,22 @@ def rate_on(channel: Channel, loss: Loss) -> float:
     return float(loss.get(channel, max(loss.get(node, 0) for node in channel)))
 
 
-class Coins:
+class LossPairs:
     """Pairs the steps that deliver a message with the steps that lose the same message.
 
-    Paired steps have the same *toss*, a number that identifies a channel and a position in it. A
-    *coin* numbers a group of channels whose loss rates are equal in every item of `losses`.
+    Paired steps have the same `pair_id`, which identifies a channel and a position in it. Channels
+    share a `rate_index` if their loss rates are equal in every item of `losses`.
     """
 
     def __init__(self, model: Model, losses: Sequence[Loss]) -> None:
         self.losses = losses
         losing = {*LOSING.values()}
-        tosses: dict[tuple[str, Channel, str | None], int] = {}
-        coins: dict[tuple[float, ...], int] = {(0.0,) * len(losses): 0}  # coin 0 never loses
+        pair_ids: dict[tuple[str, Channel, str | None], int] = {}
+        indices: dict[tuple[float, ...], int] = {(0.0,) * len(losses): 0}  # index 0 never loses
         # These are indexed by step.
         self.is_loss = [step.action in losing and not step.kind.is_fair for step in model.steps]
-        self.toss = [NO_TOSS] * len(model.steps)
-        self.coin = [0] * len(model.steps)
+        self.pair_id = [UNPAIRED] * len(model.steps)
+        self.rate_index = [0] * len(model.steps)
         for index, step in enumerate(model.steps):
             arguments = dict(step.arguments)
             action = LOSING.get(step.action, step.action)
@@ -72,21 +72,21 @@ class Coins:
             channel = arguments["from"], arguments["to"]
             rates = tuple(rate_on(channel, loss) for loss in losses)
             if any(rates):
-                self.coin[index] = coins.setdefault(rates, len(coins))
+                self.rate_index[index] = indices.setdefault(rates, len(indices))
                 key = action, channel, arguments.get("which")
-                self.toss[index] = tosses.setdefault(key, len(tosses))
-        self.channels = [channel for _, channel, _ in tosses]  # by toss
-        delivering: dict[int, set[int]] = {toss: set() for toss in self.toss}
-        for index, toss in enumerate(self.toss):
-            if toss != NO_TOSS and not self.is_loss[index]:
-                delivering[toss].add(index)
-        # By step, the delivering steps that share its toss.
-        self.deliveries = [delivering[toss] for toss in self.toss]
-        self.rates = [*zip(*coins, strict=True)]  # for each of `losses`, the rate of each coin
+                self.pair_id[index] = pair_ids.setdefault(key, len(pair_ids))
+        self.channels = [channel for _, channel, _ in pair_ids]  # by pair
+        delivering: dict[int, set[int]] = {pair_id: set() for pair_id in self.pair_id}
+        for index, pair_id in enumerate(self.pair_id):
+            if pair_id != UNPAIRED and not self.is_loss[index]:
+                delivering[pair_id].add(index)
+        # By step, the delivering steps that share its pair.
+        self.deliveries = [delivering[pair_id] for pair_id in self.pair_id]
+        self.rates = [*zip(*indices, strict=True)]  # for each of `losses`, its rates by index
 
-    def idle_rates(self, tossed: Iterable[int]) -> Iterator[CodedWarning]:
-        """Yield a warning for each loss rate that affects none of the steps in `tossed`."""
-        channels = {self.channels[self.toss[step]] for step in tossed}
+    def idle_rates(self, lossy: Iterable[int]) -> Iterator[CodedWarning]:
+        """Yield a warning for each loss rate that affects none of the steps in `lossy`."""
+        channels = {self.channels[self.pair_id[step]] for step in lossy}
         if not channels:
             if any(any(rates_by_label(loss).values()) for loss in self.losses):
                 yield CodedWarning(Code.UNUSED_SETTING, "no message could be lost", "loss")

@@ -11,17 +11,17 @@ node starts with a next hop. Z3 shows of every step (`induction.py`):
 1. The node's rank does not rise.
 2. Each next hop is another node, and has a lower rank. An equal rank will do if the node's rank has
    just fallen, or if it had that hop before.
-3. The *facts* (guessed invariants) hold of the new state and of each message that was sent.
+3. The guessed invariants hold of the new state and of each message that was sent.
 
 Order the nodes by their rank, and then by the time at which they reached it. By 2, a node is above
 each next hop after its own step. By 1, a step of that hop can only move it further down. So the
 order falls along every next hop, and there is no cycle.
 
-How can one node know another's rank? A fact bounds it only from above, as in "the sender's rank is
-at most what this message says" (`facts.py`). By 1, no later step can make that false. All other
-facts speak of the state or the message itself, or of the fixed order of names. So the facts hold of
-every state, and of every message ever sent. The rank (`ranks.py`) is a guess too. A bad guess can
-make the proof fail, but never false.
+How can one node know another's rank? An invariant bounds it only from above, as in "the sender's
+rank is at most what this message says" (`invariants.py`). By 1, no later step can make that false.
+All other invariants speak of the state or the message itself, or of the fixed order of names. So
+the invariants hold of every state, and of every message ever sent. The rank (`ranks.py`) is a guess
+too. A bad guess can make the proof fail, but never false.
 
 What about infinity?
 --------------------
@@ -39,16 +39,16 @@ exception counts only if it arises on plain values too, and outside the prover's
 
 `premises.py` lists the keywords, hooks and moves that this covers. Any other prevents a proof.
 
-A *skeleton* is the shape of a state or message, without its integers and node names
-(`skeletons.py`). Each event runs on each skeleton, for each way in which their names can coincide.
-A table of neighbours has unboundedly many skeletons, so a step is left out if it names more than
+A *shape* is a state or message without its integers and node names
+(`shapes.py`). Each event runs on each shape, for each way in which their names can coincide.
+A table of neighbours has unboundedly many shapes, so a step is left out if it names more than
 `peers` other nodes. Names that all nodes know do not count, but those that an injected message or a
 restart may bring always do. If no step was left out, the property is proved. Otherwise it holds
 until an omitted step occurs.
 
 Why are all paths of a handler covered?
 ---------------------------------------
-A handler runs on *symbols*, which stand for any integer or node name, and record each comparison
+A handler runs on symbols, which stand for any integer or node name, and record each comparison
 (`symbols.py`). Z3 supplies inputs until the recorded paths cover all inputs. That is sound if the
 handler learns nothing unrecorded:
 

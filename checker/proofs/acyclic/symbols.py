@@ -2,7 +2,7 @@
 
 A handler runs on these symbols, `Int` and `Text`, instead of real values. Each has a concrete
 value, and records the comparisons that depend on it. Z3 then finds inputs for the other branches.
-Within a string, a symbolic name is a *mark*: a placeholder that no code mentions.
+Within a string, a symbolic name is a placeholder that no code mentions.
 
 Neither class derives from int or str, since C code could then read the value unrecorded. The
 checker's other class, `SymbolicInt`, would not do: it hashes to 0, so `n in {700}` would record no
@@ -51,7 +51,7 @@ class Spelled(Stop):
 
 
 class Spellings:
-    """Finds node names in text: generated names like "n07", those of given graphs, and marks."""
+    """Finds node names in text: names like "n07", those of given graphs, and placeholders."""
 
     def __init__(self, literals: Sequence[str], own: Collection[str]) -> None:
         self.literals = sorted(literals)
@@ -75,7 +75,7 @@ class Spellings:
         return self.mentions[text]
 
 
-def mark(index: int) -> str:
+def placeholder(index: int) -> str:
     """Return the placeholder text for node name number `index`. No user code contains it."""
     return f"\x02{index:02}\x03"
 
@@ -281,11 +281,11 @@ class Text:
     proof if its result could depend on how a name is spelled.
     """
 
-    __slots__ = ("_marked",)
+    __slots__ = ("_raw_text",)
     __class__: Any = str
 
-    def __init__(self, marked: str) -> None:
-        self._marked = marked
+    def __init__(self, raw_text: str) -> None:
+        self._raw_text = raw_text
 
     def __eq__(self, other: Any) -> Any:
         return compared(self) == compared(other) if is_text(other) else NotImplemented
@@ -304,15 +304,15 @@ class Text:
     def __format__(self, spec: str = "") -> str:
         if not is_shown():
             refuse("a node's name is put into a text by other means than + or an f-string")
-        return self._marked
+        return self._raw_text
 
     __repr__ = __str__ = __format__
 
     def __add__(self, other: Any) -> Any:
-        return Text(self._marked + marked(other)) if is_text(other) else NotImplemented
+        return Text(self._raw_text + raw_text(other)) if is_text(other) else NotImplemented
 
     def __radd__(self, other: Any) -> Any:
-        return Text(other + self._marked) if is_text(other) else NotImplemented
+        return Text(other + self._raw_text) if is_text(other) else NotImplemented
 
     def __mod__(self, _: object) -> Text:
         return Text(UNKNOWN)
@@ -321,7 +321,7 @@ class Text:
         if type(key) is slice and key.step is None:
             ends = (end for end in (key.start, key.stop) if end is not None)
             if all(0 <= end <= len(pieces(self)[0]) for end in ends):
-                return as_text(self._marked[key])
+                return as_text(self._raw_text[key])
         refuse(SPELLING)
 
     def startswith(self, prefix: Any) -> bool:
@@ -335,16 +335,16 @@ class Text:
         return begins(pieces(self)[-1][::-1], suffix[::-1])
 
     def removeprefix(self, prefix: str) -> Any:
-        return as_text(self._marked.removeprefix(prefix)) if self.startswith(prefix) else self
+        return as_text(self._raw_text.removeprefix(prefix)) if self.startswith(prefix) else self
 
     def removesuffix(self, suffix: str) -> Any:
-        return as_text(self._marked.removesuffix(suffix)) if self.endswith(suffix) else self
+        return as_text(self._raw_text.removesuffix(suffix)) if self.endswith(suffix) else self
 
     def __contains__(self, part: Any) -> bool:
         return any(part in piece for piece in pieces(self)[::2]) or len(self.split(part)) > 1
 
     def __getattr__(self, name: str) -> Any:
-        method = getattr(self._marked, name)
+        method = getattr(self._raw_text, name)
         if name not in ("split", "rsplit", "partition", "rpartition"):
             refuse(SPELLING)
 
@@ -377,12 +377,12 @@ def compared(text: Any) -> str:
     return found
 
 
-def marked(text: Any) -> Any:
-    return text._marked if type(text) is Text else text
+def raw_text(text: Any) -> Any:
+    return text._raw_text if type(text) is Text else text
 
 
 def spelling(text: Any) -> str:
-    found: str = marked(text)
+    found: str = raw_text(text)
     if UNKNOWN in found:
         refuse("a text that was formatted from a number or a name is used, and not only logged")
     if type(text) is Text and GLUED.search(found):

@@ -6,7 +6,7 @@ from roamcheck.checker.proofs.acyclic import premises, ranks
 from roamcheck.checker.proofs.acyclic.answers import NOT_PROVED, PROVED
 from roamcheck.checker.proofs.acyclic.induction import NOT_LOWER, RISES
 from roamcheck.checker.proofs.acyclic.proving import prove_model
-from roamcheck.checker.proofs.acyclic.skeletons import Skeletons
+from roamcheck.checker.proofs.acyclic.shapes import Shapes
 from support.tables import sample
 
 MODEL = """
@@ -158,12 +158,12 @@ def test_what_differs_from_a_network_prevents_a_proof(prove, parts, expected):
 
 
 def test_an_exception_of_the_prover_deletes_no_step(prove, monkeypatch):
-    fill = Skeletons.fill
+    fill = Shapes.fill
 
-    def faulty(skeletons, made, stored):
-        return 1 // 0 if "code" in stored else fill(skeletons, made, stored)
+    def faulty(shapes, made, stored):
+        return 1 // 0 if "code" in stored else fill(shapes, made, stored)
 
-    monkeypatch.setattr(Skeletons, "fill", faulty)
+    monkeypatch.setattr(Shapes, "fill", faulty)
     verdict = prove(bug="not self.send(IN_RANGE, (0, 0, Error()))")
     assert "ZeroDivisionError in the prover" in verdict.obstacle.reason
 

@@ -421,7 +421,7 @@ def test_ctrl_c_keeps_the_bound_that_was_reached(write, monkeypatch):
 
 
 @pytest.mark.parametrize("first", ["", "self.heard.add(sender)"])
-def test_the_states_and_messages_of_a_hunt_satisfy_the_facts(write, monkeypatch, first):
+def test_the_states_and_messages_of_a_hunt_satisfy_the_invariants(write, monkeypatch, first):
     keywords = "losses=2, duplicates=2, order='any'"
     system = load_network_hunt(write(first=first, keywords=keywords), nodes=4)
     with system.imports():
@@ -452,10 +452,10 @@ def test_the_states_and_messages_of_a_hunt_satisfy_the_facts(write, monkeypatch,
             rank[local.me] = protocol.steps.guarded(run, partial(proof.rank.of, local, ()))
             sent.update(letters)
             for value in (*nodes.values(), *sent):  # old messages too, under the present ranks
-                skeleton, integers, _, names = protocol.skeletons.split(value)
+                shape, integers, _, names = protocol.shapes.split(value)
                 their_ranks = (part for name in names for part in rank[name])
                 vector = [0, *integers, *map(run.places.get, names), *their_ranks]
-                assert not proof.facts[skeleton].admit(vector), value
+                assert not proof.invariants[shape].admit(vector), value
         assert len(sent) > 3
 
 

@@ -1,9 +1,9 @@
 """Guess invariants of node states and messages, for the proof that routes form no loops.
 
-A skeleton's `Facts` start as all the guesses (*templates*) that fit one example, such as "this
+A shape's `Invariants` start as all the instances of `templates` that fit one example, such as "this
 integer is at most that one". Each counterexample weakens them.
 
-Facts compare the items of a *vector*. It holds 0, the skeleton's integers, each node name's
+Invariants compare the items of a `vector`, which holds 0, the shape's integers, each node name's
 position in sorted order, and those nodes' ranks. A rank's first item is -1 for the destination, 1
 for an unranked node, and otherwise 0.
 """
@@ -15,7 +15,7 @@ from collections.abc import Iterator, Sequence
 from itertools import permutations, product
 from typing import NamedTuple
 
-from .skeletons import Named, Path
+from .shapes import Named, Path
 from .solver import all_of, lower
 from .symbols import term
 
@@ -76,7 +76,7 @@ class Claim(NamedTuple):
 
 
 def rank_like(layout: Layout, hints: Hints, places: range) -> list[Side]:
-    """Return the tuples of a skeleton's values that may hold a rank, such as (-seqno, metric).
+    """Return the tuples of a shape's values that may hold a rank, such as (-seqno, metric).
 
     A tuple's integers are in the same container, or are stored under the same node name.
     """
@@ -101,7 +101,7 @@ def rank_like(layout: Layout, hints: Hints, places: range) -> list[Side]:
 
 
 def templates(layout: Layout, hints: Hints) -> Iterator[Claim]:
-    """Yield all candidate claims about a skeleton.
+    """Yield all candidate claims about a shape.
 
     Another node's rank is only bounded from above. Ranks never rise, so such a bound stays true.
     """
@@ -125,7 +125,7 @@ def templates(layout: Layout, hints: Hints) -> Iterator[Claim]:
         yield Claim(((1, i, 0),), ((1, j, 0),), True)
 
 
-class Facts:
+class Invariants:
     def __init__(self, vector: Sequence[int], layout: Layout, hints: Hints) -> None:
         self.layout = layout
         self.large = hints.large
@@ -138,7 +138,7 @@ class Facts:
         self.text: str | None = None
 
     def admit(self, vector: Sequence[int]) -> bool:
-        """Weaken the facts until `vector` satisfies them, and return whether any has changed."""
+        """Weaken the invariants until `vector` satisfies them. Return whether any changed."""
         wrong = [(i, j) for (i, j), bound in self.bounds.items() if vector[i] - vector[j] > bound]
         for i, j in wrong:
             limits = [-1, 0, 1, *(n + d for n in self.large for d in (-1, 0) if not j)]
@@ -162,7 +162,7 @@ class Facts:
         return self.text.format(*terms)
 
     def conjuncts(self) -> Iterator[str]:
-        """Yield the facts as SMT-LIB text. Omit implied facts, since Z3 rereads the text often."""
+        """Yield the invariants as SMT-LIB text. Omit implied ones, since Z3 rereads it often."""
         bounds = self.bounds
         for (i, j), bound in bounds.items():
             if not ((i, 0) in bounds and (0, j) in bounds and bounds[i, 0] + bounds[0, j] <= bound):

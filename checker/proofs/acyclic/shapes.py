@@ -1,8 +1,9 @@
 """Split a node's state or a message into its shape, integers and node names, and rebuild it.
 
-For example, `{"n07": (4, True)}` has the skeleton "a dict from name 0 to an integer and True". The
-proof that routes form no loops treats each skeleton separately. A protocol has few skeletons, so
-the user need declare no types. A skeleton also shows facts such as "the next hop is in the table".
+For example, `{"n07": (4, True)}` has the shape "a dict from name 0 to an integer and True". The
+proof that routes form no loops treats each shape separately. A protocol has few shapes, so
+the user need declare no types. A shape also shows invariants such as "the next hop is in the
+table".
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from roamcheck.nodes.values.set_slots import plain_iterator
 
 from .symbols import RUN, Int, Spellings, Text, as_text, pin, refuse, spelling
 
-Skeleton = Any  # nested tuples
+Shape = Any  # nested tuples
 Path = tuple[Any, ...]
 SETS = (set, frozenset)
 INTEGER = ("int", None, None)
@@ -94,10 +95,10 @@ class Named(NamedTuple):
 
 
 class Parts(NamedTuple):
-    skeleton: Skeleton
+    shape: Shape
     integers: list[Any]
     paths: list[Path]  # where each integer is stored
-    names: list[str]  # the skeleton refers to node names by their index here
+    names: list[str]  # the shape refers to node names by their index here
 
 
 def is_mutable(kind: Any) -> bool:
@@ -111,7 +112,7 @@ def is_frozen(kind: type) -> bool:
     return bool(options and options.frozen and options.eq)
 
 
-class Skeletons:
+class Shapes:
     """Splits and rebuilds values. `shared` holds the model's global objects, by `id`."""
 
     def __init__(self, spellings: Spellings, shared: Mapping[int, Any]) -> None:
@@ -123,7 +124,7 @@ class Skeletons:
         self.slots: dict[type, dict[str, Any]] = {}
 
     def is_unique(self, value: Any) -> bool:
-        """Return whether a skeleton refers to `value` itself, instead of splitting it into parts.
+        """Return whether a shape refers to `value` itself, instead of splitting it into parts.
 
         Run-time checks forbid changing such a value.
         """
@@ -142,21 +143,21 @@ class Skeletons:
 
     def split(self, root: Any, first: Iterable[str] = ()) -> Parts:
         splitter = Splitter(self, first)
-        skeleton = splitter.walk(root, ())
+        shape = splitter.walk(root, ())
         # Sets are unordered, so walk them last, when the ordered parts have numbered the names.
         sets = tuple(splitter.members(each) for each in splitter.sets)
-        return Parts((skeleton, sets), splitter.integers, splitter.paths, [*splitter.names])
+        return Parts((shape, sets), splitter.integers, splitter.paths, [*splitter.names])
 
     def join(
         self,
-        skeleton: Skeleton,
+        shape: Shape,
         integers: Iterable[Any],
         names: Sequence[str],
         is_symbolic: bool = False,
     ) -> Any:
         numbers = iter(integers)
 
-        def build(each: Skeleton) -> Any:
+        def build(each: Shape) -> Any:
             tag, kind, parts = each
             if tag == "int":
                 return next(numbers)
@@ -172,7 +173,7 @@ class Skeletons:
             if tag == "list":
                 return kind[0]([*map(build, parts)], *kind[1:])
             if tag == "set":
-                return kind([*map(build, skeleton[1][parts])])
+                return kind([*map(build, shape[1][parts])])
             if tag == "map":
                 return kind[0](*map(build, kind[1:]), {build(k): build(v) for k, v in parts})
             if tag == "everyone":
@@ -180,7 +181,7 @@ class Skeletons:
                 return kind([AllNames(IN_RANGE)]) if is_real else Everyone(kind)
             return self.fill(object.__new__(kind), {key: build(part) for key, part in parts})
 
-        return build(skeleton[0])
+        return build(shape[0])
 
     def fill(self, made: object, stored: Mapping[str, Any]) -> object:
         """Set the `stored` attributes on `made` and return it, bypassing the user's descriptors."""
@@ -197,15 +198,15 @@ class Skeletons:
         return made
 
     def mutable_parts(self, value: Any) -> list[Any]:
-        """Return the mutable objects in `value`, in one order for all values of a skeleton."""
+        """Return the mutable objects in `value`, in one order for all values of a shape."""
         splitter = Splitter(self, ())
         splitter.walk(value, ())
         return [*splitter.seen.values()]
 
     def copy(self, value: Any, is_symbolic: bool = False) -> Any:
         try:
-            skeleton, integers, _, names = self.split(value)
-            return self.join(skeleton, integers, names, is_symbolic)
+            shape, integers, _, names = self.split(value)
+            return self.join(shape, integers, names, is_symbolic)
         except MemoryError:
             raise
         except Exception as error:  # hide it from the handler, since a real run may not raise
@@ -213,8 +214,8 @@ class Skeletons:
 
 
 class Splitter:
-    def __init__(self, skeletons: Skeletons, first: Iterable[str]) -> None:
-        self.skeletons = skeletons
+    def __init__(self, shapes: Shapes, first: Iterable[str]) -> None:
+        self.shapes = shapes
         self.names = {name: k for k, name in enumerate(dict.fromkeys(first))}
         self.integers: list[Any] = []
         self.paths: list[Path] = []
@@ -222,26 +223,26 @@ class Splitter:
         self.seen: dict[int, Any] = {}  # the mutable parts, by address
         self.frozen: set[int] = set()  # the addresses of the immutable parts
 
-    def members(self, members: Any) -> Skeleton:
+    def members(self, members: Any) -> Shape:
         items = [*plain_iterator(members)]
         if len(items) > 1:
             items.sort(key=self.outline)
         return tuple(sorted([self.walk(item, None) for item in items], key=repr))
 
     def outline(self, member: Any) -> str:
-        """Return a sort key for a set's member, so that equal sets usually get the same skeleton.
+        """Return a sort key for a set's member, so that equal sets usually get the same shape.
 
         Any order would be sound.
         """
         if type(member) is Text or type(member) is str:
-            pieces = self.skeletons.spellings.pieces(spelling(member))
+            pieces = self.shapes.spellings.pieces(spelling(member))
             return repr((pieces[::2], [self.names.get(name) for name in pieces[1::2]]))
-        return repr(self.skeletons.split(member, self.names).skeleton)
+        return repr(self.shapes.split(member, self.names).shape)
 
-    def walk(self, value: Any, path: Path | None) -> Skeleton:
-        """Return the skeleton of `value`, and collect its integers and names.
+    def walk(self, value: Any, path: Path | None) -> Shape:
+        """Return the shape of `value`, and collect its integers and names.
 
-        `path` is None inside a dict key or a set, where integers stay part of the skeleton.
+        `path` is None inside a dict key or a set, where integers stay part of the shape.
         """
         kind = type(value)
         if kind is int or kind is Int:
@@ -251,7 +252,7 @@ class Splitter:
             self.paths.append(path)
             return INTEGER
         if kind is str or kind is Text:
-            pieces: list[Any] = self.skeletons.spellings.pieces(spelling(value))
+            pieces: list[Any] = self.shapes.spellings.pieces(spelling(value))
             if len(pieces) == 1:
                 return "value", str, pieces[0]
             pieces[1::2] = [self.names.setdefault(name, len(self.names)) for name in pieces[1::2]]
@@ -260,23 +261,23 @@ class Splitter:
             return "value", repr(value), value  # the text tells True from 1.0
         if kind is Everyone or is_all_names(value):
             return "everyone", value.kind if kind is Everyone else kind, None
-        if self.skeletons.is_unique(value):
-            self.skeletons.kept[id(value)] = value
+        if self.shapes.is_unique(value):
+            self.shapes.kept[id(value)] = value
             return "unique", None, id(value)
         if is_mutable(kind):
             if id(value) in self.seen:
                 refuse(f"two parts of a node or a message share one {kind.__name__}")
             self.seen[id(value)] = value
-        elif id(value) in self.frozen or id(value) in self.skeletons.shared:
-            self.skeletons.aliased.add(kind)
+        elif id(value) in self.frozen or id(value) in self.shapes.shared:
+            self.shapes.aliased.add(kind)
         else:
             self.frozen.add(id(value))
         return self.walk_parts(value, path)
 
-    def walk_parts(self, value: Any, path: Path | None) -> Skeleton:
+    def walk_parts(self, value: Any, path: Path | None) -> Shape:
         kind: Any = type(value)
 
-        def below(key: Any, part: Any) -> Skeleton:
+        def below(key: Any, part: Any) -> Shape:
             return self.walk(part, None if path is None else (*path, key))
 
         if kind in SETS:
@@ -300,7 +301,7 @@ class Splitter:
         if kind in (object, FunctionType) or any(map(is_native, kind.__mro__[:-1])):
             refuse(f"a node or a message holds a value of type {kind.__name__}")
         if (
-            self.skeletons.has_frozen_nodes
+            self.shapes.has_frozen_nodes
             and kind.__eq__ is object.__eq__
             and Node not in kind.__mro__
         ):
@@ -321,8 +322,8 @@ def sort_key(member: Any) -> str:
         pieces = run.spellings.pieces(spelling(member))
         names = [*run.places]
         return repr([names.index(each) if each in run.places else each for each in pieces])
-    skeleton, integers, _, names = Skeletons(run.spellings, {}).split(member, run.places)
-    return repr((skeleton, [*map(pin, integers)], names[len(run.places) :]))
+    shape, integers, _, names = Shapes(run.spellings, {}).split(member, run.places)
+    return repr((shape, [*map(pin, integers)], names[len(run.places) :]))
 
 
 def in_fixed_order(members: Any) -> list[Any]:

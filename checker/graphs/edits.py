@@ -38,9 +38,9 @@ def deletions(
     for block in blocks(ranked):
         graph = current()
         if topology is not None:
-            for part in topology.without(graph, block, ranked()):
+            for subgraph in topology.without(graph, block, ranked()):
                 if current() is graph:
-                    yield unrenamed(part)
+                    yield unrenamed(subgraph)
         elif len(block) < len(graph):
             bypassed = without_nodes(graph, block)
             yield bypassed
@@ -127,7 +127,7 @@ def graph_size(graph: Graph) -> tuple[int, int]:
 def is_drawable(graph: Graph, fewest_nodes: int, topology: Topology | None = None) -> bool:
     if len(graph) < fewest_nodes:
         return False
-    return nx.is_connected(editable(graph)) if topology is None else topology.has_part(graph)
+    return nx.is_connected(editable(graph)) if topology is None else topology.allows_subgraph(graph)
 
 
 def smaller_graphs(current: Callable[[], Graph], topology: Topology | None) -> Iterator[Edited]:

@@ -1,7 +1,7 @@
 """Hold a user's own network graph, and find the subgraphs to which a failing run may be shrunk.
 
-Such a subgraph is called a *part*. The user must recognize it, so it has only real nodes and links,
-under their real names. A part must not cause new failures either. So it keeps the `required` nodes,
+The user must recognize such a subgraph, so it has only real nodes and links,
+under their real names. It must not cause new failures either. So it keeps the `required` nodes,
 such as a root, and any two of its nodes that were connected stay connected.
 """
 
@@ -26,8 +26,8 @@ from .adjacency import Graph, dead_ends, editable, links_of
 class Topology:
     graph: Graph
     was_directed: bool = False
-    required: frozenset[str] = frozenset()  # the nodes that every part has
-    is_fixed: bool = False  # the model ignores its `graph` argument, so no smaller part exists
+    required: frozenset[str] = frozenset()  # the nodes that every subgraph has
+    is_fixed: bool = False  # the model ignores its `graph` argument, so no smaller subgraph exists
     warning: CodedWarning | None = None  # that the times of its links are ignored
     file: str | None = None  # its printable path, for errors
 
@@ -65,7 +65,7 @@ class Topology:
                 text += f", and min(graph), {lowest}, lies outside it"
         return text
 
-    def has_part(self, graph: Graph) -> bool:
+    def allows_subgraph(self, graph: Graph) -> bool:
         if self.is_fixed:
             return graph == self.graph
         if not self.required <= graph.keys() <= self.graph.keys():
@@ -76,7 +76,7 @@ class Topology:
         return nx.number_connected_components(editable(graph)) == len(components)
 
     def draw(self, sizes: range, rng: Random) -> Graph:
-        """Return a random part. Its required nodes and their paths may make it exceed `sizes`."""
+        """Draw a subgraph. Its required nodes and their paths may make it exceed `sizes`."""
         graph = self.graph
         if self.is_fixed or sizes[0] >= len(graph):
             return graph

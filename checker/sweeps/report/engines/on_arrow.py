@@ -1,6 +1,6 @@
 """Aggregates a sweep's result rows for its report, with Arrow, so that no Java is needed.
 
-The report gets the tallies and a few single rows.
+The report gets the aggregates and a few single rows.
 """
 
 from __future__ import annotations
@@ -15,9 +15,9 @@ import pyarrow.compute as pc
 from roamcheck.checker.sweeps.schema import Row
 
 from .batches import JobBatches
-from .tables import MADE, MAX_ERRORS, MAX_SLOWEST_JOBS, TRACE_FIELDS, Layout, Tally, TraceKey
+from .tables import MADE, MAX_ERRORS, MAX_SLOWEST_JOBS, TRACE_FIELDS, GroupBy, Layout, TraceKey
 
-MAX_TALLY_ROWS = 500_000  # rows in memory; a larger tally is passed to SQLite in parts
+MAX_AGGREGATE_ROWS = 500_000  # rows in memory; a larger aggregate is passed to SQLite in parts
 
 
 @dataclass
@@ -27,19 +27,19 @@ class ArrowReader:
     on_progress: Callable[[str], None]
 
     def tables(self) -> Iterator[tuple[str, pa.Table]]:
-        columns, tallies = self.layout
-        pending: dict[str, list[pa.Table]] = {name: [] for name in tallies}
+        columns, aggregates = self.layout
+        pending: dict[str, list[pa.Table]] = {name: [] for name in aggregates}
         done = 0
         for jobs in self.batches.read(self.layout.inputs()):
             yield "jobs", notable(jobs.select(columns))
             derived = with_derived_columns(jobs)
-            for name, tally in tallies.items():
+            for name, query in aggregates.items():
                 parts = pending[name]
-                parts.append(added_up(expanded(derived, tally), tally))
+                parts.append(added_up(expanded(derived, query), query))
                 # Merging only when the rows have doubled keeps the total work linear.
                 if sum(map(len, parts)) >= 2 * len(parts[0]):
-                    parts[:] = [added_up(pa.concat_tables(parts), tally)]
-                if len(parts[0]) > MAX_TALLY_ROWS:
+                    parts[:] = [added_up(pa.concat_tables(parts), query)]
+                if len(parts[0]) > MAX_AGGREGATE_ROWS:
                     yield name, parts.pop()
             done += len(jobs)
             self.on_progress(f"reading the files: {done:,} jobs")
@@ -92,25 +92,25 @@ def with_derived_columns(jobs: pa.Table) -> pa.Table:
     return pa.table(dict(zip(jobs.schema.names, jobs.columns, strict=True)) | derived)
 
 
-def expanded(jobs: pa.Table, tally: Tally) -> pa.Table:
-    """Return the columns that a tally needs, with a row for each item that it counts."""
-    rows = jobs.select([*tally.keys, *tally.sums, "jobs", "seed"])
-    if tally.items is None:
+def expanded(jobs: pa.Table, query: GroupBy) -> pa.Table:
+    """Return the columns that `query` needs, with a row for each item that it counts."""
+    rows = jobs.select([*query.keys, *query.sums, "jobs", "seed"])
+    if query.items is None:
         return rows
-    lists = jobs[tally.items].combine_chunks()
+    lists = jobs[query.items].combine_chunks()
     items = lists.flatten()
-    if not tally.fields and all(len(rows[key].unique()) == 1 for key in tally.keys):
+    if not query.fields and all(len(rows[key].unique()) == 1 for key in query.keys):
         # Each seed lists about 60 pseudocode lines, but a report needs only the distinct lines.
         items = items.unique().cast(pa.string())
         return rows.take(pa.repeat(0, len(items))).append_column("item", items)
     rows = rows.take(lists.value_parent_indices())
-    for name in tally.fields:
+    for name in query.fields:
         rows = rows.append_column(name, items.field(name))
-    return rows if tally.fields else rows.append_column("item", items.cast(pa.string()))
+    return rows if query.fields else rows.append_column("item", items.cast(pa.string()))
 
 
-def added_up(rows: pa.Table, tally: Tally) -> pa.Table:
-    totals = {"seed": "min", **dict.fromkeys(("jobs", *tally.sums), "sum")}
+def added_up(rows: pa.Table, query: GroupBy) -> pa.Table:
+    totals = {"seed": "min", **dict.fromkeys(("jobs", *query.sums), "sum")}
     keys = [name for name in rows.schema.names if name not in totals]
     groups = rows.group_by(keys, use_threads=False).aggregate([*totals.items()])
     return groups.rename_columns({f"{name}_{how}": name for name, how in totals.items()})

@@ -1,6 +1,6 @@
 """Aggregates a sweep's result rows for its report, on Spark.
 
-Only tallies and a few single rows reach the driver.
+Only aggregates and a few single rows reach the driver.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from roamcheck.checker.cluster.failures import SparkJobError
 from roamcheck.checker.sweeps.schema import Row
 from roamcheck.checker.sweeps.stores.parquet import refuse_damaged_file
 
-from .tables import MADE, MAX_ERRORS, MAX_SLOWEST_JOBS, TRACE_FIELDS, Layout, Tally, TraceKey
+from .tables import MADE, MAX_ERRORS, MAX_SLOWEST_JOBS, TRACE_FIELDS, GroupBy, Layout, TraceKey
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
@@ -42,8 +42,8 @@ class SparkReader:
     on_progress: Callable[[str], None]
 
     def tables(self) -> Iterator[tuple[str, pa.Table]]:
-        columns, tallies = self.layout
-        selections = {name: partial(tallied, self.jobs, tally) for name, tally in tallies.items()}
+        columns, queries = self.layout
+        selections = {name: partial(grouped, self.jobs, query) for name, query in queries.items()}
         selections["jobs"] = partial(notable, self.jobs, columns)
         for number, (name, select) in enumerate(selections.items(), 1):
             yield name, self.collect(f"table {number} of {len(selections)}", select)
@@ -87,24 +87,24 @@ def notable(jobs: DataFrame, columns: Collection[str]) -> DataFrame:
     return jobs.where("seed IS NULL").union(slowest.union(failed).dropDuplicates(["job"]))
 
 
-def tallied(jobs: DataFrame, tally: Tally) -> DataFrame:
-    """Return the jobs grouped and counted as `tally` specifies.
+def grouped(jobs: DataFrame, query: GroupBy) -> DataFrame:
+    """Return the jobs grouped and counted as `query` specifies.
 
     A list column is exploded only after grouping by whole lists, since many lists are equal.
     """
-    keys = [*tally.keys]
-    if tally.fields:
+    keys = [*query.keys]
+    if query.fields:
         # Naming the fields lets Spark skip the others in the files, such as the text of a trace.
-        fields = ", ".join(f"{tally.items}.{name}" for name in tally.fields)
+        fields = ", ".join(f"{query.items}.{name}" for name in query.fields)
         keys.append(f"arrays_zip({fields}) AS items")
-    elif tally.items:
-        keys.append(f"{tally.items} AS items")
-    totals = ["count(*) AS jobs", "min(seed) AS seed", *(f"sum({n}) AS {n}" for n in tally.sums)]
+    elif query.items:
+        keys.append(f"{query.items} AS items")
+    totals = ["count(*) AS jobs", "min(seed) AS seed", *(f"sum({n}) AS {n}" for n in query.sums)]
     groups = jobs.selectExpr("*", *DERIVED).groupBy(*map(expr, keys)).agg(*map(expr, totals))
-    if tally.items is None:
+    if query.items is None:
         return groups
-    expand = "inline(items)" if tally.fields else "explode(items) AS item"
-    items = groups.selectExpr(*tally.keys, "jobs", "seed", expand)
-    return items.groupBy(*tally.keys, *tally.fields or ["item"]).agg(
+    expand = "inline(items)" if query.fields else "explode(items) AS item"
+    items = groups.selectExpr(*query.keys, "jobs", "seed", expand)
+    return items.groupBy(*query.keys, *query.fields or ["item"]).agg(
         expr("sum(jobs) AS jobs"), expr("min(seed) AS seed")
     )

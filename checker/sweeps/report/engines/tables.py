@@ -1,7 +1,7 @@
 """Defines the small tables into which a sweep's rows are aggregated for its report.
 
 A million seeds have some ten million verdicts, but few distinct ones. So a `Reader` first builds
-tallies: equal rows are merged into one, with their count in "jobs" and their lowest "seed". The
+aggregates: equal rows are merged into one, with their count in "jobs" and their lowest "seed". The
 merging may be partial, so a query must still add up rows with equal keys. The other tables are:
 
     jobs           the jobs without a seed, the slowest with one, and the first with errors
@@ -27,7 +27,7 @@ MADE = {move: "made_" + move.replace("-", "_") for move in MOVES}
 TRACE_FIELDS = ("cause", "conjunct", "cause_lines", "trace", "values")
 
 
-class Tally(NamedTuple):
+class GroupBy(NamedTuple):
     """A GROUP BY that counts jobs, or the items in one of their list columns."""
 
     keys: tuple[str, ...]  # the columns to group by; "searched" means that the job has a seed
@@ -40,12 +40,12 @@ class Tally(NamedTuple):
 class Layout(NamedTuple):
     """What a reader extracts from one kind of sweep."""
 
-    columns: tuple[str, ...]  # the columns of the table `jobs`, including all that tallies need
-    tallies: Mapping[str, Tally]
+    columns: tuple[str, ...]  # the columns of the table `jobs`, including all that aggregates need
+    aggregates: Mapping[str, GroupBy]
 
     def inputs(self) -> dict[str, tuple[str, ...]]:
         """Return the stored columns to read, each with the needed fields of its items, if any."""
-        lists = {each.items: each.fields for each in self.tallies.values() if each.items}
+        lists = {each.items: each.fields for each in self.aggregates.values() if each.items}
         return dict.fromkeys(self.columns, ()) | lists
 
 
@@ -65,7 +65,7 @@ class Reader(Protocol):
     """Reads a sweep. Raises FileError, EngineSetupError, SparkJobError, KeyboardInterrupt."""
 
     def tables(self) -> Iterator[tuple[str, pa.Table]]:
-        """Yield `jobs` and each tally by name, in one or more parts."""
+        """Yield `jobs` and each aggregate by name, in one or more parts."""
 
     def traces(self, wanted: Collection[TraceKey]) -> dict[TraceKey, Row]:
         """Return these violations with the text of their traces, and fetch no others."""

@@ -1,4 +1,4 @@
-"""Lets a store keep the tallies of a hunt as running totals, so that no file is read twice."""
+"""Lets a store keep the aggregates of a hunt as running totals, so that no file is read twice."""
 
 from __future__ import annotations
 
@@ -49,9 +49,9 @@ def bounded_tables(layout: Layout, tables: Iterable[pa.Table]) -> list[tuple[str
         is_listed = pc.or_(jobs["seed"].is_null(), jobs["error"].is_valid())
         parts.append(("jobs", notable(jobs.select(layout.columns).filter(is_listed))))
         derived = with_derived_columns(jobs)
-        for name, tally in layout.tallies.items():
+        for name, aggregate in layout.aggregates.items():
             rows = derived[:0] if name == "convergence" else derived
-            parts.append((name, added_up(expanded(rows, tally), tally)))
+            parts.append((name, added_up(expanded(rows, aggregate), aggregate)))
     # Empty tables cost the driver time. Only the result for no rows has them, for their columns.
     has_rows = any(len(part) for _, part in parts)
     return [(name, pickle.dumps(part)) for name, part in parts if len(part) or not has_rows]
@@ -65,7 +65,7 @@ def merge_tables(results: Iterable[list[tuple[str, bytes]]]) -> list[tuple[str, 
     merged = []
     for name, tables in parts.items():
         rows = pa.concat_tables(tables).combine_chunks()
-        rows = notable(rows) if name == "jobs" else added_up(rows, HUNT_LAYOUT.tallies[name])
+        rows = notable(rows) if name == "jobs" else added_up(rows, HUNT_LAYOUT.aggregates[name])
         merged.append((name, pickle.dumps(rows)))
     return merged
 

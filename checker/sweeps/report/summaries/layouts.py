@@ -1,10 +1,10 @@
-"""Lists the columns and tallies that the report needs of each kind of sweep.
+"""Lists the columns and aggregates that the report needs of each kind of sweep.
 
 In a hunt, the jobs without a seed are findings. Only one table grows with the number of seeds: a
 hunt's convergence times, since a median needs every value.
 """
 
-from roamcheck.checker.sweeps.report.engines.tables import MADE, Layout, Tally
+from roamcheck.checker.sweeps.report.engines.tables import MADE, GroupBy, Layout
 
 # The columns in which all jobs of a configuration agree.
 CONFIGURATION = (
@@ -16,23 +16,23 @@ JOB_COLUMNS = (
     *("job", "engine", "seed", "outcome", "params", "complete", "bounded", "states", "runs"),
     *("error", "seconds", "fault_model", "loss", "keyed_loss", "passes_strict"),
 )
-TALLIES = {
+AGGREGATES = {
     # The time is summed as an integer, so that it does not depend on the order of the jobs.
-    "work": Tally(
+    "work": GroupBy(
         (*CONFIGURATION, "searched", "outcome", "bounded", "passes_strict", "has_runs"),
         sums=("states", "runs", "microseconds"),
     ),
-    "verdicts": Tally(
+    "verdicts": GroupBy(
         ("number", "searched", "engine", "outcome"),
         items="verdicts",
         fields=("property", "verdict", "length", "why"),
     ),
-    "violations": Tally(
+    "violations": GroupBy(
         ("number", "searched"), items="traces", fields=("property", "promised", "length", "cause")
     ),
-    "passed": Tally(("protocol",), items="lines"),
+    "passed": GroupBy(("protocol",), items="lines"),
 }
-SWEEP_LAYOUT = Layout(JOB_COLUMNS, TALLIES)
+SWEEP_LAYOUT = Layout(JOB_COLUMNS, AGGREGATES)
 _KIND = ("failed_property", "failed_conjunct", "suspected")
 # In a hunt, only the few shrunk failures have traces, so `jobs` can include the traces.
 BRIEF_HUNT_LAYOUT = Layout(
@@ -44,24 +44,24 @@ BRIEF_HUNT_LAYOUT = Layout(
         *("convergence", "result", "fails_with", "passes_with", "move_counts"),
     ),
     {
-        "work": Tally(
+        "work": GroupBy(
             ("number", "searched", "outcome", "brokers", "nodes", "blame", *_KIND), sums=("steps",)
         ),
-        "verdicts": Tally(
+        "verdicts": GroupBy(
             ("number", "searched", "failed_property", "suspected"),
             items="verdicts",
             fields=("property", "why"),
         ),
-        "moves": Tally(("number", "searched", *MADE.values())),
-        "convergence": Tally(("number", "nodes", "convergence")),
-        "pairs": Tally(("number", "pair")),  # only the first seeds compare costs
+        "moves": GroupBy(("number", "searched", *MADE.values())),
+        "convergence": GroupBy(("number", "nodes", "convergence")),
+        "pairs": GroupBy(("number", "pair")),  # only the first seeds compare costs
     },
 )
 HUNT_LAYOUT = Layout(
     BRIEF_HUNT_LAYOUT.columns,
-    {**BRIEF_HUNT_LAYOUT.tallies, "passed": Tally(("number",), items="lines")},
+    {**BRIEF_HUNT_LAYOUT.aggregates, "passed": GroupBy(("number",), items="lines")},
 )
 CONVERGENCE_LAYOUT = Layout(
     ("job", "number", "seed", "runs", "error", "seconds", "nodes", "convergence"),
-    {"convergence": HUNT_LAYOUT.tallies["convergence"]},
+    {"convergence": HUNT_LAYOUT.aggregates["convergence"]},
 )

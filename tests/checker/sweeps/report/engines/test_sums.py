@@ -66,7 +66,7 @@ def small_parts(tmp_path, monkeypatch):
     monkeypatch.setattr(tasks, "ROWS_PER_TABLE", 2)
     monkeypatch.setattr(tasks, "MAX_TASK_BYTES", 1500)
     monkeypatch.setattr(batches, "BATCH_ROWS", 3)
-    monkeypatch.setattr(on_arrow, "MAX_TALLY_ROWS", 3)
+    monkeypatch.setattr(on_arrow, "MAX_AGGREGATE_ROWS", 3)
     monkeypatch.setattr(delivery, "MAX_PAIRED_ROWS", 20)
     monkeypatch.setattr(results, "SHRUNK_PER_KIND", 1)
     monkeypatch.chdir(tmp_path)

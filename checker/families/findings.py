@@ -1,6 +1,6 @@
 """Define a run's failures, and the findings that are made of them.
 
-An `Examiner` *shrinks* a failing run, and *confirms* the failure by replaying it on the compiled
+An `Examiner` shrinks a failing run, and confirms the failure by replaying it on the compiled
 model. The result is a `Finding`, with a trace.
 """
 

@@ -1,8 +1,8 @@
 """Define the interface between a hunt and the protocol that it tests.
 
 Hunts of the papers' protocols and of users' networks both implement `SeedHunter`. Searches, Spark
-jobs and reports use only this interface. A hunter *runs* a seed, and as an `Examiner` it turns a
-failing run into a `Finding`.
+jobs and reports use only this interface. A hunter makes the run of a seed, and as an `Examiner` it
+turns a failing run into a `Finding`.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Hold the settings of a hunt, a scope or a proof, and build the network of each graph.
 
-The user's model is a function from a graph to a `Network`. It may *refuse* a random graph by
+The user's model is a function from a graph to a `Network`. It may refuse a random graph by
 raising ValueError or AssertionError. Another graph is then drawn.
 """
 

@@ -1,9 +1,9 @@
 """Find overflows of large queues in a user's network, by repeating a move about a thousand times.
 
-The `Recipe` of a long burst lists its moves. Most recipes fill no queue. So a *survey* first probes
-many recipes with a few repeats each. It keeps some of those that make a node's data grow.
+The `Recipe` of a long burst lists its moves. Most recipes fill no queue. So `growing_recipes` first
+probes many recipes with a few repeats each. It keeps some of those that make a node's data grow.
 
-Each block of consecutive seeds shares one survey, which is the same in every process.
+Each block of consecutive seeds shares these recipes, which are the same in every process.
 A failing burst is shrunk by rerunning it with fewer repeats.
 """
 
@@ -62,7 +62,7 @@ class LongBurstHunter:
         self.bounds = settings.long_bounds()
         self.hunt = fast.hunt.widened(self.bounds)
         self.launched = launched
-        self.surveys: dict[int, list[Recipe]] = {}  # by block; only the latest is kept
+        self.recipes_by_block: dict[int, list[Recipe]] = {}  # only the latest block is kept
 
     def recipes(self, seed: int) -> list[Recipe]:
         """Return the recipes of a seed's long bursts. Most seeds have none."""
@@ -70,12 +70,12 @@ class LongBurstHunter:
         if turn is None:
             return []
         block = seed // long_bursts.period(self.limits)
-        if block not in self.surveys:
+        if block not in self.recipes_by_block:
             try:
-                self.surveys = {block: self.launched(partial(self.survey, block))}
+                self.recipes_by_block = {block: self.launched(partial(self.growing_recipes, block))}
             except RefusedError:
-                self.surveys = {block: []}
-        return self.surveys[block][turn :: len(SEEDS)]
+                self.recipes_by_block = {block: []}
+        return self.recipes_by_block[block][turn :: len(SEEDS)]
 
     @contextmanager
     def maker(self, block: int, launcher: Launcher) -> Iterator[LongBurstMaker]:
@@ -101,7 +101,7 @@ class LongBurstHunter:
 
     # ---- choosing --------------------------------------------------------------------------------
 
-    def survey(self, block: int, launcher: Launcher) -> list[Recipe]:
+    def growing_recipes(self, block: int, launcher: Launcher) -> list[Recipe]:
         with self.maker(block, launcher) as maker:
             maker.mend()
             events = maker.places(maker.kinds("event"))

@@ -1,6 +1,6 @@
 """Define the interface for measuring the delivery rate of a user's protocol under message loss.
 
-Each seed gives a *script* of moves, such as link changes. A library such as `pubsub` subclasses
+Each seed gives a script of moves, such as link changes. A library such as `pubsub` subclasses
 `ModelRun` to execute that script on its networks, and to count the deliveries.
 """
 

@@ -1,7 +1,7 @@
 """Speed up random runs by taking steps from caches, without calling the user's code.
 
-A run on the user's own node objects has two caches. The *executor* stores the effect of each
-handler call, and the *observer* stores the node states in which the properties passed. Soon nearly
+A run on the user's own node objects has two caches. The `executor` stores the effect of each
+handler call, and the `observer` stores the node states in which the properties passed. Soon nearly
 every step is in both. The loop here takes such steps, and returns when it draws any other. It uses
 the same random numbers as its caller would, so a seed gives the same run with or without it.
 """

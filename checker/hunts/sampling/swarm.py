@@ -1,6 +1,6 @@
 """Turn a swarm configuration into the step probabilities of one random run.
 
-The weights may change at planned *positions* (step counts), which divide the run into *periods*. A
+The weights may change at planned step counts, which divide the run into *periods*. A
 configuration can also time the faults and the environment's moves. No single choice of weights
 suits all bugs, so the configurations vary:
 
@@ -26,9 +26,9 @@ from .weights import NEVER, LazyWeights, Periods, Weights, constant
 DIGIT_BITS = 3
 # The first digit selects which steps share a weight. A step is one action on one link or node.
 GROUPINGS = ("all", "all", "action", "step", "step", "step", "step", "step")
-# The second digit selects what happens at the configuration's positions.
+# The second digit selects what happens at those step counts.
 EVENTS = ("nothing", "nothing", "nothing", "new weights", "new weights", "move", "move", "move")
-GAPS = (1, 2, 3, 4, 6, 8, 12, 18)  # the next digits select the steps between two positions
+GAPS = (1, 2, 3, 4, 6, 8, 12, 18)  # the next digits select the steps in each period
 PLANNED_GAPS = 6
 # The remaining digits select weights, in the order in which the run meets the groups of steps. A
 # weight of 1e-4 delays a step until little else is enabled.

@@ -12,7 +12,7 @@ from roamcheck.checker.graphs.adjacency import links_of, literal, named
 from roamcheck.checker.graphs.drawing import draw_graph
 from roamcheck.checker.graphs.readers.reading import parse
 from roamcheck.checker.hunts.networks import graph_hunter
-from roamcheck.checker.hunts.networks.coverage import rehearsal
+from roamcheck.checker.hunts.networks.coverage import dry_run
 from roamcheck.model.compiler.network_layout import NetworkLayout
 from roamcheck.nodes.errors import ModelError, UsageError
 from support.contract import FOLDER
@@ -141,7 +141,7 @@ def test_a_hunt_warns_of_times_and_does_not_list_all_pairs(tmp_path, monkeypatch
 
 def test_a_failure_that_stays_too_large_is_not_compiled(monkeypatch):
     monkeypatch.setattr(graph_hunter, "MAX_NODES", 2)
-    monkeypatch.setattr(rehearsal, "MAX_NODES", 2)
+    monkeypatch.setattr(dry_run, "MAX_NODES", 2)
     options = {"params": {"forgets": True}, "strategy": "swarm"}
     with pytest.raises(ModelError, match="in_step fails in a run of 4 nodes"):
         api.hunt(FOLDER / "graphs.py", graph=nx.complete_graph(4), **options)

@@ -24,9 +24,9 @@ COUNTS = "wanted", "delivered", "duplicates", "reordered", "sent", "lost", "rest
 
 
 @pytest.fixture(autouse=True)
-def without_rehearsal(monkeypatch):
-    """The rehearsal of a model takes twice as long as the rest of a test."""
-    monkeypatch.setattr(system, "rehearsal_warnings", lambda *_: [])
+def without_dry_run(monkeypatch):
+    """The dry run of a model takes twice as long as the rest of a test."""
+    monkeypatch.setattr(system, "dry_run_warnings", lambda *_: [])
 
 
 def plan(model, **options):

@@ -1,6 +1,6 @@
 """Shrink a failing run with simulated time, which can cost as much as a hundred untimed runs.
 
-Each smaller *candidate* run must be executed to see whether it still fails. Three shortcuts save
+Each smaller candidate run must be executed to see whether it still fails. Three shortcuts save
 time:
 
 * Graphs of few nodes are tried first.

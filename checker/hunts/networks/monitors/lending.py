@@ -1,7 +1,8 @@
 """Pass the nodes of a random run to the user's properties, without letting those change the run.
 
-Copying each node for each call would cost more than the run. So a property is *lent* the live
-nodes. It may change them by accident: even reading `node.table[key]` writes to a `defaultdict`.
+Copying each node for each call would cost more than the run. So a property borrows the run's own
+node objects. It may change them by accident: even reading `node.table[key]` writes to a
+`defaultdict`.
 
 So the fields that a property can reach are compared before and after every call. If a node has
 changed, it is rebuilt by replaying its inputs, and that property gets copies from then on. This

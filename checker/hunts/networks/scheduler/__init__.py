@@ -1,8 +1,10 @@
 """Choose each step of a random run, and decide when the run is over.
 
-Every enabled step has a chance, as `driver.py` explains. That file decides when a move or fault
-comes, and of which kind. `proposals.py` and `interference.py` decide where it strikes. The other
-files depend on whether the model has a `latency`:
+This is a randomized scheduler with fault injection. Unlike a uniform random walk, it is biased by a
+swarm configuration (`swarm.py`) and towards busy nodes. Every enabled step has a chance, as
+`driver.py` explains. That file decides when a move or fault comes, and of which kind.
+`proposals.py` and `interference.py` decide where it strikes. The other files depend on whether the
+model has a `latency`:
 
                                 without latency        with latency
     pauses between the moves    untimed_driver.py      timed_driver.py

@@ -1,6 +1,6 @@
 """Keep the future events of a run with simulated time, in a heap ordered by time.
 
-An event is a timer, a queued message, or *unbounded* work, for which the model sets no time limit
+An event is a timer, a queued message, or work for which the model sets no time limit
 (such as noticing a failed link).
 
 A step may cancel a timer or message without reporting it. So each has a *tag*, a unique number that
@@ -22,12 +22,12 @@ from roamcheck.checker.hunts.networks.sparse.slots import SparseState
 from roamcheck.checker.hunts.networks.sparse.tagged_clock import TaggedClock, TimeWindow
 from roamcheck.model.compiler.faults.time import is_timed_queue
 
-from .schedules import Punctual
+from .schedules import MaximalDelays
 
 # An event is (time, rank for ties, serial number, step, choices, time window). It is a plain tuple,
 # since a run makes two for each step.
 Event = tuple[int, float, int, Key, tuple[int, ...], TimeWindow]
-PUNCTUAL = Punctual()
+MAXIMAL_DELAYS = MaximalDelays()
 # After this many events per node at one instant, delays are no longer drawn at random, since delays
 # of 0 could stop the clock.
 INSTANT_EVENTS = 100
@@ -52,7 +52,7 @@ class Agenda:
     def __init__(self, clock: TaggedClock) -> None:
         self.clock = clock
         self.layout: SparseLayout = clock.layout
-        self.schedule = PUNCTUAL
+        self.schedule = MAXIMAL_DELAYS
         self.heap: list[Event] = []
         self.serials = count()
         self.next_tag = 1  # the first tag that has no event yet
@@ -90,7 +90,7 @@ class Agenda:
         return key_serving(window.slot)
 
     def add(self, key: Key, window: TimeWindow) -> None:
-        schedule = self.schedule if window.tag < self.instant_end else PUNCTUAL
+        schedule = self.schedule if window.tag < self.instant_end else MAXIMAL_DELAYS
         earliest = max(self.layout.now, window.earliest)
         time, rank, choices = schedule.moment(key, window, earliest)
         if is_in_line(key, window):

@@ -2,7 +2,7 @@
 
 A large network has too many moves to list. So this module proposes one, and the caller tries
 whether it is enabled. Every enabled move must have a chance of being proposed. Random places seldom
-interact, so many moves are *aimed* at busy or recently moved nodes.
+interact, so many moves are aimed at busy or recently moved nodes.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Decide when each message arrives and each timer fires, in a test run with simulated time.
 
-Each time lies within the range that the model declares. An event is *punctual* if it takes the
-longest allowed time. A *notice* is the event in which a node learns that a link has failed.
+Each time lies within the range that the model declares. A *notice* is the event in which a node
+learns that a link has failed.
 """
 
 from __future__ import annotations
@@ -28,14 +28,14 @@ UNAWARE_PERIODS = 5, 64
 VARYING_SHARE = 0.25  # the fraction of runs whose delays stay random to the end
 
 
-class Punctual:
+class MaximalDelays:
     """A schedule without randomness, in which every event takes the longest allowed time.
 
     Fixed times let an endless run return to an earlier state, so that its cycle can be detected.
     Ties go to the event that started first. Work that has no time limit is done at once.
     """
 
-    regular_from: float = 0  # from this time on, every event is punctual
+    regular_from: float = 0  # from this time on, every event has its maximal delay
 
     def moment(self, key: Key, window: TimeWindow, earliest: int) -> Moment:
         return max(earliest, window.latest), inf, ()
@@ -51,10 +51,10 @@ class Punctual:
         """Note that the moves are over."""
 
     def stop_drawing(self) -> None:
-        """Make even the timers with jitter punctual, so that an endless run can repeat a state."""
+        """Give even timers with jitter their maximal delay, so that a state can repeat."""
 
 
-class Drawn(Punctual):
+class Drawn(MaximalDelays):
     """A schedule of random times.
 
     In most runs, messages stop getting random delays soon after the last move.
@@ -178,8 +178,8 @@ def rounding_unit(scale: int) -> int:
     return max(unit, MARGIN) if scale > MARGIN else unit
 
 
-class Scripted(Punctual):
-    """A schedule that reuses the times of an earlier run. An event with no match is punctual."""
+class Scripted(MaximalDelays):
+    """Reuses the times of an earlier run. An event with no match has its maximal delay."""
 
     def __init__(self, steps: Sequence[GraphStep]) -> None:
         self.moments: dict[Key, list[Moment]] = {}

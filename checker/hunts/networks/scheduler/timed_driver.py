@@ -1,7 +1,7 @@
 """Drive one random test run with simulated time: alternate pauses with moves and faults.
 
-The pauses are scaled to the protocol's own timers and latency. An occasional *long pause* lasts
-many timer periods, so that entries expire. A *flood* is a wave of messages through the network.
+The pauses are scaled to the protocol's own timers and latency. An occasional long pause lasts
+many timer periods, so that entries expire.
 """
 
 from __future__ import annotations
@@ -338,7 +338,7 @@ class TimedDriver(Driver):
             position = self.rng.randrange(len(running.state[channel]) or 1)
             if position and self.events.lose_queued(channel, position):
                 return True
-        self.interference.arm(channel, fault, self.rng.choice(BURSTS))
+        self.interference.add_to_channel(channel, fault, self.rng.choice(BURSTS))
         return True
 
     def stop_faults(self) -> None:
@@ -385,7 +385,7 @@ class TimedDriver(Driver):
         if move.is_queued_loss and self.events.lose_queued(move.nodes, move.choices[0]):
             return
         if move.action in MESSAGE_FAULTS:
-            self.interference.arm(move.nodes, move.action)
+            self.interference.add_to_channel(move.nodes, move.action)
         else:
             self.repeat(move)
 

@@ -15,7 +15,7 @@ from roamcheck import IN_RANGE, LATER, Crash, Inject, LinkDown, LinkUp, Network,
 from roamcheck.checker.core.networks.system import NetworkSystem
 from roamcheck.checker.hunts.networks.counterexamples.confirmation import as_hunted
 from roamcheck.checker.hunts.networks.counterexamples.translation import Follower, Looks, Texts
-from roamcheck.checker.hunts.networks.coverage.rehearsal import EAGER
+from roamcheck.checker.hunts.networks.coverage.dry_run import EAGER
 from roamcheck.checker.hunts.networks.execution.launcher import Launcher
 from roamcheck.checker.hunts.networks.scheduler.driver import Driver
 from roamcheck.checker.hunts.networks.scheduler.fast_hunter import driven_run

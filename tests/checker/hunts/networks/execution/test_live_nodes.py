@@ -275,7 +275,7 @@ def test_a_stub_keeps_the_nodes_live_and_excuses_nothing_else():
 
 class ListsLate(Greeter):
     def receive(self, sender, message):
-        if message < 70:  # beyond the rehearsal
+        if message < 70:  # beyond the dry run
             self.send(sender, message + 1)
             return
         for letter in set(self.is_fixed):

@@ -2,7 +2,7 @@
 
 A hunt's runs call handlers and properties as plain Python. They would not notice a node that
 changes a shared argument, or a property that reads the objects passed to `Network` instead of the
-current state. So a *rehearsal* comes first: one small network takes a few steps under the guards.
+current state. So a dry run comes first: one small network takes a few steps under the guards.
 Its seeds are fixed, so every process finds the same warnings.
 
 Warnings that something never happens need all runs, and come from `exercise.py`.
@@ -42,8 +42,8 @@ from roamcheck.nodes.warning_codes import Code, CodedWarning
 # The preferred size. With only two nodes, a property that names two nodes would cover the whole
 # network.
 NODES = 3
-# The number of nodes rehearsed from a huge graph. Each takes milliseconds to start under the
-# guards.
+# The number of nodes that the dry run takes from a huge graph. Each takes milliseconds to start
+# under the guards.
 PART_NODES = 16
 RUNS = 2  # few, since even the shortest hunt makes these runs
 STEPS = 60  # per run, including long pauses; a guarded step costs as much as dozens of plain steps
@@ -51,21 +51,21 @@ SET_ORDERS = (Code.SET_ORDER, Code.LIBRARY_SET_ORDER)
 EAGER = replace(UNIFORM, eagerness=1, pace=1)
 
 
-def rehearsal_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> list[CodedWarning]:
-    """Return the rehearsal's warnings. `largest` is the system for a graph of the greatest size."""
+def dry_run_warnings(hunt: NetworkHunt, largest: NetworkSystem) -> list[CodedWarning]:
+    """Return the dry run's warnings. `largest` is the system for a graph of the greatest size."""
     if has_flawless_part(hunt, largest):
         return []
     graph = hunt.sample(min(max(NODES, hunt.nodes[0]), hunt.nodes[-1]))
     found: list[CodedWarning] = []
     # Errors are left to the hunt's own runs, which can name a seed that repeats them.
     with suppress(ModelError, UsageError, RebuildModel):
-        for warning in rehearse(hunt, largest, graph):
+        for warning in dry_run(hunt, largest, graph):
             found.append(warning)
     return found
 
 
 def has_flawless_part(hunt: NetworkHunt, largest: NetworkSystem) -> bool:
-    """Return whether a small subgraph of the user's huge graph rehearses without any warning.
+    """Return whether a dry run on a small subgraph of the user's huge graph gives no warning.
 
     The model need not work on a subgraph, so warnings are reported only from the whole graph.
     """
@@ -74,7 +74,7 @@ def has_flawless_part(hunt: NetworkHunt, largest: NetworkSystem) -> bool:
     part = hunt.sample(PART_NODES)
     with suppress(ModelError, UsageError, RebuildModel):
         has_all_kinds = node_kinds(hunt.system(part)) == node_kinds(largest)
-        return has_all_kinds and not any(rehearse(hunt, largest, part))
+        return has_all_kinds and not any(dry_run(hunt, largest, part))
     return False
 
 
@@ -82,10 +82,10 @@ def node_kinds(system: NetworkSystem) -> set[type]:
     return {kind_of(node) for nodes in system.network.initial_nodes() for node in nodes.values()}
 
 
-def rehearse(hunt: NetworkHunt, largest: NetworkSystem, graph: Graph) -> Iterator[CodedWarning]:
+def dry_run(hunt: NetworkHunt, largest: NetworkSystem, graph: Graph) -> Iterator[CodedWarning]:
     system = hunt.system(graph)
     network = system.network
-    launcher = Launcher(system, ClassNodes).with_guards("this is a rehearsal")
+    launcher = Launcher(system, ClassNodes).with_guards("this is a dry run")
     if launcher.obstacle is not None:  # such models are searched, which gives the warnings
         return
     names = {*(hunt.selected or default_properties(network))}

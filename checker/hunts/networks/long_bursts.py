@@ -3,8 +3,8 @@
 The `Recipe` of a long burst lists its moves. Most recipes fill no queue. So `growing_recipes` first
 probes many recipes with a few repeats each. It keeps some of those that make a node's data grow.
 
-Each block of consecutive seeds shares these recipes, which are the same in every process.
-A failing burst is shrunk by rerunning it with fewer repeats.
+Each block of consecutive seeds shares these recipes, which are the same in every process. A failing
+burst is shrunk by rerunning it with fewer repeats.
 """
 
 from __future__ import annotations

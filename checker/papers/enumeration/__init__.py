@@ -1,7 +1,8 @@
 """Generate every publish/subscribe scenario up to a given size, for `--enumerate`.
 
-A scenario's forest of brokers is its *overlay*. Scenarios that differ only by renaming are
-generated once.
+This is bounded exhaustive generation with isomorph rejection. Unlike symmetry breaking by
+constraints alone, it tests each solution for being the least of its class. A scenario's forest of
+brokers is its *overlay*. Scenarios that differ only by renaming are generated once.
 
 * `generator.py` encodes the scenarios as a SAT problem, and backtracks over its solutions.
 * `constraints.py` adds the user's `--where` expressions to that problem.

@@ -4,9 +4,9 @@ A mutant is treated as a variant here. Running the same seed on the variant and 
 answer this, since one changed message alters all that follows. So the base takes the failing run's
 schedule.
 
-* If the base *survives* (passes) the schedule, it must also survive each shrunk version. Otherwise
-  a rare bug of the variant would shrink to a simpler bug of the base.
-* Only a failure of the same kind *excuses* the variant: a duplicated event does not excuse a lost
+* If the base survives the schedule, it must also survive each shrunk version. Otherwise a rare bug
+  of the variant would shrink to a simpler bug of the base.
+* Only a failure of the same kind excuses the variant: a duplicated event does not excuse a lost
   one. The base is checked only for such failures, so that no other failure ends its run early.
 * Finally, all schedules of the shrunk scenario are searched with the base. A failure there does not
   excuse the variant, which may have a second bug in the same scenario.

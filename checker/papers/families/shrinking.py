@@ -4,8 +4,8 @@ A step says "deliver from b1 to b2". Once a subscriber or a move is removed, tha
 messages, and the failure's race may end differently. That is why a schedule records the messages
 too. If the failure vanishes anyway, random schedules of the same moves are tried.
 
-Each edited schedule (a *candidate*) is executed, skipping disabled steps. The budget counts steps,
-not seconds, so the result is the same on every machine. Many subscribers count as a burst here too.
+Each candidate schedule is executed, skipping disabled steps. The budget counts steps, not seconds,
+so the result is the same on every machine. Many subscribers count as a burst here too.
 """
 
 from __future__ import annotations

@@ -1,12 +1,12 @@
 """Make random test runs in which different protocols face the same situations.
 
-One seed gives every protocol the same races and the same moves. A usual run cannot do that. It
-picks each step at random, so one more message changes all that follows. Here messages travel in
-*pulses*. In each pulse, the seed makes some links slow, and the other links deliver their waiting
-messages.
+This is the method of common random numbers: one seed gives every protocol the same races and the
+same moves. A usual run cannot do that. It picks each step at random, so one more message changes
+all that follows. Here messages travel in synchronous rounds. In each round, the seed makes some
+links slow, and the other links deliver their waiting messages.
 
 Some properties apply only when the network is quiescent, which is rarer if a protocol sends more.
-To be fair, they are checked only at pauses (*rests*) that the seed chooses.
+To be fair, they are checked only at pauses that the seed chooses.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ from .drawing import ScenarioDriver, draw_setup
 from .hunter import Hunter
 from .swarm import SwarmConfig, swarm_config
 
-RACE_PULSES = (0, 0, 1, 1, 2, 4)  # the choices for the number of pulses between two racing moves
+RACE_ROUNDS = (0, 0, 1, 1, 2, 4)  # the choices for the number of rounds between two racing moves
 REST_CHANCES = (0.15, 0.4, 0.4, 1)  # each run draws its probability of a rest after a move
-SLOW_CHANCE = 0.3  # the probability that a link delivers nothing in a pulse
+SLOW_CHANCE = 0.3  # the probability that a link delivers nothing in a round
 
 
 class LockstepDriver(ScenarioDriver):
@@ -45,26 +45,26 @@ class LockstepDriver(ScenarioDriver):
         return {}
 
     def advance(self) -> None:
-        """After a move, play a few pulses, or else run to quiescence and check the properties."""
+        """After a move, play a few rounds, or else run to quiescence and check the properties."""
         network = self.network
         self.gaps += 1
-        pulses = self.pick(RACE_PULSES)
+        rounds = self.pick(RACE_ROUNDS)
         if self.random() >= self.rest_chance and (self.moves_left or network.away):
-            for number in range(pulses):
-                self.play_pulse(number)
+            for number in range(rounds):
+                self.play_round(number)
             return
         limit = len(network.steps) + network.patience()
         for number in count(1):
             if network.is_over or not network.enabled or len(network.steps) >= limit:
                 break
-            self.play_pulse(number)
+            self.play_round(number)
         network.settle()  # this ends the run if the network stays busy
         if not network.is_over:
             network.monitor.at_rest()
             network.is_over = bool(network.failures)
             self.survived_rests += not network.is_over
 
-    def play_pulse(self, number: int) -> None:
+    def play_round(self, number: int) -> None:
         network = self.network
         due = []
         for step in sorted(network.enabled):

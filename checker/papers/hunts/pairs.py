@@ -4,7 +4,7 @@ The same seed would not give both the same moves, such as link failures, since o
 changes all later random choices. So the base draws the moves, the variant repeats them, and each
 move waits until the network is quiescent. The cost of races and losses is therefore not measured.
 
-A pair *drops out* if either run violates a property, since a protocol that loses events would look
+A pair is left out if either run violates a property, since a protocol that loses events would look
 cheap.
 """
 

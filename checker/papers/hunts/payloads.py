@@ -1,8 +1,8 @@
 """Infer which message fields carry whole events, so that traffic can be measured in bytes.
 
 In the model, a message holds only event ids. An id may stand for the event with all its bytes, or
-merely name it, as in a receipt. To tell which, we observe a run. A field is a *carrier* of whole
-events if a node first learns of an event from it, and then accepts, queues or forwards that event.
+merely name it, as in a receipt. To tell which, we observe a run. A field has whole events as its
+payload if a node first learns of an event from it, and then accepts, queues or forwards that event.
 """
 
 from __future__ import annotations
@@ -24,15 +24,15 @@ MessageField = tuple[type, str]
 class Payloads:
     def __init__(self, layout: ScenarioLayout) -> None:
         self.events = layout.rules.matching
-        self.carriers = {(cls, "event") for cls in (*EVENT_MESSAGES, *layout.protocol.returns)}
+        self.with_payload = {(cls, "event") for cls in (*EVENT_MESSAGES, *layout.protocol.returns)}
         self.learned_from: dict[tuple[str, str], MessageField] = {}  # by node and event
         # Where events came from. If a node learns of an event from message field A and sends it on
         # in field B, then `sources[B]` contains A.
         self.sources: defaultdict[MessageField, set[MessageField]] = defaultdict(set)
 
     def count(self, message: Any) -> int:
-        """Return how many events the message has in fields that are known to be carriers."""
-        return sum(field in self.carriers for field, _ in self.events_in(message))
+        """Return how many events the message has in known payload fields."""
+        return sum(field in self.with_payload for field, _ in self.events_in(message))
 
     def events_in(self, message: Any) -> Iterator[tuple[MessageField, str]]:
         message = unwrapped(message)
@@ -44,29 +44,29 @@ class Payloads:
     def before_receipt(self, node: Any, message: Any) -> None:
         """Record which field of the message tells the node of each event.
 
-        Skip an event whose id the node already stores, unless the field is a known carrier: the
-        message probably just requests that event.
+        Skip an event whose id the node already stores, unless the field is known to hold payloads:
+        the message probably just requests that event.
         """
         for field, event in self.events_in(message):
-            if field in self.carriers or event not in stored_names(node):
+            if field in self.with_payload or event not in stored_names(node):
                 self.learned_from[node.me, event] = field
 
     def after_call(self, node: Any, sends: Sequence[Any]) -> None:
         for event in whole_events(node):
             if source := self.learned_from.get((node.me, event)):
-                self.add_carrier(source)
+                self.add_payload_field(source)
         for message in (send[1] for send in sends if not isinstance(send, Note)):
             for field, event in self.events_in(message):
                 if source := self.learned_from.get((node.me, event)):
                     self.sources[field].add(source)
-                    if field in self.carriers:
-                        self.add_carrier(source)
+                    if field in self.with_payload:
+                        self.add_payload_field(source)
 
-    def add_carrier(self, field: MessageField) -> None:
-        if field not in self.carriers:
-            self.carriers.add(field)
+    def add_payload_field(self, field: MessageField) -> None:
+        if field not in self.with_payload:
+            self.with_payload.add(field)
             for source in self.sources[field]:
-                self.add_carrier(source)
+                self.add_payload_field(source)
 
 
 def whole_events(node: object) -> Sequence[str]:

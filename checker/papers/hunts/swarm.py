@@ -46,7 +46,7 @@ class SwarmConfig:
     aim: float = 0  # the probability that a move targets a busy or recently moved node
     overlaps_merges: bool = False  # whether the merges that end a run race with each other
     wide_filters: tuple[str, ...] = ()  # if not empty, these filters replace the usual three
-    habit: tuple[str, ...] = ()  # the kinds of move that a long run repeats
+    repeated: tuple[str, ...] = ()  # the kinds of move that a long run repeats
 
 
 UNIFORM = SwarmConfig(dict.fromkeys(ACTIONS, 1))
@@ -61,4 +61,4 @@ def decode(digits: Sequence[int]) -> SwarmConfig:
     remaining = iter(digits)
     settings = {name: table[next(remaining)] for name, table in TABLES.items()}
     weights = {action: WEIGHTS[next(remaining)] for action in ACTIONS}
-    return SwarmConfig(weights, overlaps_merges=False, wide_filters=(), habit=(), **settings)
+    return SwarmConfig(weights, overlaps_merges=False, wide_filters=(), repeated=(), **settings)

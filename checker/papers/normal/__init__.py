@@ -1,5 +1,8 @@
 """Make the search of the papers' protocols finite, by merging states that behave alike.
 
+This is symmetry reduction and data abstraction, by canonical representatives. Their soundness
+usually follows from types, such as the scalarsets of Murphi. Here it is tested during the search.
+
 If nodes may move any number of times, sequence numbers and the lists of past events grow for ever.
 But the protocols use only the order of their numbers, and never need an event again once it has
 arrived. So the search rewrites each state to a *normal form*: the numbers 7 and 9 become 2 and 3,

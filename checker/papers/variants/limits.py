@@ -1,4 +1,4 @@
-"""Find the *code limits* in a user's variant of a protocol, and measure how near a run comes.
+"""Find the size limits in a user's variant of a protocol, and measure how near a run comes.
 
 A code limit is a constant that bounds something, such as the 8 in `len(queue) < 8`. A run that
 stays far below a limit has not tested what happens there.

@@ -1,7 +1,7 @@
 """Generate the file that `roamcheck init --variant` writes, for a user to edit.
 
-This *starter* defines a variant of a bundled protocol, in which the functions of one algorithm are
-replaced by copies of themselves.
+The starter file defines a variant of a bundled protocol, in which the functions of one algorithm
+are replaced by copies of themselves.
 """
 
 from __future__ import annotations

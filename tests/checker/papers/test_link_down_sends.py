@@ -86,7 +86,7 @@ def test_a_scope_delivers_what_is_sent_when_the_publisher_leaves():
     protocol = alarming(always=[is_calm])
     result = roamcheck.check(brokers=2, kinds=["publisher-move"], protocol=protocol, workers=1)
     assert violated(result) == {"is_calm"}
-    assert result.scopes[0].echo == "ALARM"
+    assert result.scopes[0].eventless_reply == "ALARM"
 
 
 def test_a_plain_pair_is_refused(tmp_path):

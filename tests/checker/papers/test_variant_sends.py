@@ -33,7 +33,7 @@ def pinging(receivers, **options):
     return variant("mft-pubsub", handlers={Mig: on_mig, Ping: ignore}, **options)
 
 
-def strays(result):
+def undeliverable(result):
     return [text for text in result.warnings if "never arrives" in text]
 
 
@@ -47,7 +47,7 @@ def away(tmp_path):
     [(lambda i: [i.me], 1), (lambda i: ["b9"], 1), (lambda i: i.neighbours, 0)],
 )
 def test_only_a_message_without_a_link_is_warned_of(away, receivers, count):
-    assert len(strays(check(away, protocol=pinging(receivers)))) == count
+    assert len(undeliverable(check(away, protocol=pinging(receivers)))) == count
 
 
 def test_a_farewell_to_the_former_parent_is_no_answer():
@@ -56,13 +56,13 @@ def test_a_farewell_to_the_former_parent_is_no_answer():
         return Reaction(i, (*sends, Send(b_o, Ping())))
 
     protocol = variant("mft-pubsub", {alg5_migrate.migrate: migrate}, handlers={Ping: ignore})
-    assert strays(check("broker-migration", protocol=protocol))
+    assert undeliverable(check("broker-migration", protocol=protocol))
 
 
 def test_hunts_and_scopes_warn_too():
     options = {"protocol": pinging(lambda i: [i.me]), "brokers": 1, "kinds": ["client-move"]}
-    assert strays(roamcheck.hunt(**options, examples=3))
-    assert strays(roamcheck.check(**options))
+    assert undeliverable(roamcheck.hunt(**options, examples=3))
+    assert undeliverable(roamcheck.check(**options))
 
 
 def test_the_trace_shows_a_stray(away):

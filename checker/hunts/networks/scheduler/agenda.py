@@ -1,7 +1,7 @@
 """Keep the future events of a run with simulated time, in a heap ordered by time.
 
-An event is a timer, a queued message, or work for which the model sets no time limit
-(such as noticing a failed link).
+An event is a timer, a queued message, or work for which the model sets no time limit (such as
+noticing a failed link).
 
 A step may cancel a timer or message without reporting it. So each has a *tag*, a unique number that
 is stored both in its event and in the state. An event that reaches the top of the heap is dropped

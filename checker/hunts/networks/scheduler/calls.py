@@ -56,8 +56,8 @@ class FunctionMoves:
     def candidates(self, name: str) -> Iterator[list[Key]]:
         """Yield lists of the possible calls of the function `name`, the preferred list first.
 
-        A function in `self.plain` gets only the calls that differ from its first listed
-        call only in their nodes. The first such function gets all its calls as a fallback.
+        A function in `self.plain` gets only the calls that differ from its first listed call only
+        in their nodes. The first such function gets all its calls as a fallback.
         """
         keys = self.by_name[name]
         if name in self.plain:

@@ -1,8 +1,10 @@
 """Prove the repaired protocol, `mft-pubsub-r`, for any number of brokers and unbounded channels.
 
-The proof is about the *abstract protocol* (`protocol.py`), a simplified model with one subscriber,
-one of its filters and one event. `invariant.py` says what always holds in it, `termination.py` why
-it comes to rest, and `theorems.py` what follows.
+This is deductive verification, with an inductive invariant and a ranking function. That the real
+handlers refine the model is tested, and not proved. The proof is about the *abstract protocol*
+(`protocol.py`), a simplified model with one subscriber, one of its filters and one event.
+`invariant.py` says what always holds in it, `termination.py` why it comes to rest, and
+`theorems.py` what follows.
 
 The protocol and the invariant are plain Python, and run in two ways. With ordinary dictionaries as
 the state, they are tested against the real handlers. With the symbolic tables of `terms.py`, they

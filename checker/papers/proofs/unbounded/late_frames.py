@@ -1,7 +1,7 @@
 """The abstract protocol's steps for frames that arrive over a link that one end knows to be down.
 
 TCP still delivers what a broker sent before it closed its end. A link counts as failed from that
-moment, so `fail_link` erases its channels, and the other end may then read *any* message that could
+moment, so `fail_link` erases its channels, and the other end may then read any message that could
 have been in them, until it notices. That is safe on acknowledged links, where a further copy of the
 event is allowed. Its replies are lost.
 

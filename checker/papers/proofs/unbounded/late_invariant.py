@@ -1,4 +1,4 @@
-"""The conjuncts of the invariant about *late* requests, on connections that the subscriber left.
+"""The conjuncts of the invariant about late requests, on connections that the subscriber left.
 
 Each docstring says why the conjunct is needed.
 """

@@ -17,7 +17,7 @@ from roamcheck.spec.repaired import mftr_alg3_filters as filters
 from roamcheck.spec.state import Send
 
 REPAIR = "mft-pubsub-r"
-LONG = range(LONG_PERIOD - 1, 7 * LONG_PERIOD, LONG_PERIOD)  # one for each habit
+LONG = range(LONG_PERIOD - 1, 7 * LONG_PERIOD, LONG_PERIOD)  # one for each of REPEATED_KINDS
 WIDE = range(WIDE_PERIOD - 1, 30 * WIDE_PERIOD, WIDE_PERIOD)
 
 

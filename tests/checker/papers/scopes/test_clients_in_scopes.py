@@ -69,7 +69,7 @@ def test_publications_are_counted_if_each_leaves_a_message_behind():
         handlers={Credit: lambda i, s, m, rules: Reaction(i)},
     )
     assert result.passes_strict
-    assert (result.scopes[0].max_publications, result.scopes[0].echo) == (1, "CREDIT")
+    assert (result.scopes[0].max_publications, result.scopes[0].eventless_reply) == (1, "CREDIT")
 
 
 @dataclass(frozen=True)

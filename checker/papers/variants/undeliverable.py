@@ -1,7 +1,7 @@
 """Warn if a broker in a user's protocol sends a message to a node without a link to it.
 
-Such a message, a *stray*, never arrives and shows in no trace. A design that relies on it could
-pass although its handler never runs.
+Such a message never arrives and shows in no trace. A design that relies on it could pass although
+its handler never runs.
 
 Two cases need not be mistakes, and get no warning:
 
@@ -21,27 +21,27 @@ from roamcheck.spec.messages import KINDS, Pub, kind
 from roamcheck.spec.protocols import Protocol
 from roamcheck.spec.state import Broker, Send
 
-_recorded: ContextVar[list[tuple[str, Send]] | None] = ContextVar("strays", default=None)
+_recorded: ContextVar[list[tuple[str, Send]] | None] = ContextVar("undeliverable", default=None)
 
 
-def strays_of(step: Step, before: State) -> list[tuple[str, Send]]:
-    """Repeat a step of a variant, and return its strays, each with its sender."""
-    strays: list[tuple[str, Send]] = []
-    token = _recorded.set(strays)
+def undeliverable_sends(step: Step, before: State) -> list[tuple[str, Send]]:
+    """Repeat a step of a variant, and return its undeliverable messages, each with its sender."""
+    undeliverable: list[tuple[str, Send]] = []
+    token = _recorded.set(undeliverable)
     try:
         step.act(step_input(step, before))
     finally:
         _recorded.reset(token)
-    return strays
+    return undeliverable
 
 
-def report_stray(
+def report_undeliverable(
     protocol: Protocol, i: Broker, send: Send, is_answer: bool, warn: Callable[[CodedWarning], None]
 ) -> None:
     """Record a message sent without a link, and warn if it looks like a mistake.
 
-    `i` is the sending broker before its handler ran. An event is no stray if it returns to `i` to
-    be queued.
+    `i` is the sending broker before its handler ran. An event is not reported if it returns to `i`
+    to be queued.
     """
     to, m = send
     follows_route = any(hop == to for _, hop, _ in i.routing)

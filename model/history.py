@@ -3,13 +3,13 @@
 A history is linearizable if each call can take effect at one instant before its return, so that a
 sequential specification gives the same results (Herlihy and Wing, 1990). Storing the whole history
 would multiply the states to search. So the monitor keeps only the pending calls and every
-*possibility*: a state of the specification, with the results of the pending calls that have already
-taken effect.
+*configuration* (as in Lowe's just-in-time linearization): a state of the specification, with the
+results of the pending calls that have already taken effect.
 
-* A call adds all possibilities that follow if pending calls take effect, in any order.
-* A return keeps the possibilities in which its call has taken effect with that result. If there is
+* A call adds all configurations that follow if pending calls take effect, in any order.
+* A return keeps the configurations in which its call has taken effect with that result. If there is
   none, the history is not linearizable.
-* A client that calls again *abandons* its pending call, which may still take effect at any time.
+* A client that calls again abandons its pending call, which may still take effect at any time.
 
 The monitor computes on *forms*, which are hashable encodings of the user's values. But it stores
 sets of real objects, because symmetry reduction renames the nodes in them, which would break any
@@ -147,7 +147,7 @@ class History(Node):
             raise ModelError(f"the specification is {found}: build an object of an ordinary class")
         codec = Codec()
         self.pending: frozenset[Member] = frozenset()  # of calls
-        self.possible = codec.store([Possibility(codec.freeze(state, "the specification"))])
+        self.possible = codec.store([Configuration(codec.freeze(state, "the specification"))])
         self.failure: Failure | None = None
 
     def noted(self, word: Call | Return) -> None:
@@ -178,7 +178,7 @@ def linearizable(each_history: History) -> bool | str:
     return True if each_history.failure is None else str(each_history.failure)
 
 
-class Possibility(NamedTuple):
+class Configuration(NamedTuple):
     """One way in which the calls so far may have taken effect."""
 
     state: Form  # of the specification
@@ -189,7 +189,7 @@ class Possibility(NamedTuple):
         """Return the result of the client's pending call, or None if that has had no effect yet."""
         return dict(self.results).get(client)
 
-    def without_result(self, client: Form) -> Possibility:
+    def without_result(self, client: Form) -> Configuration:
         return self._replace(results=frozenset(pair for pair in self.results if pair[0] != client))
 
 
@@ -220,8 +220,8 @@ class Codec:
         """Rebuild the value that `form` encodes. Its sets detect any dependence on their order."""
         return self.effects.unguarded(thaw, form, self.effects.references, CHOICE_SETS)
 
-    def store(self, possibilities: Iterable[Possibility]) -> frozenset[Member]:
-        """Convert the possibilities to the set of real objects that the monitor stores.
+    def store(self, configurations: Iterable[Configuration]) -> frozenset[Member]:
+        """Convert the configurations to the set of real objects that the monitor stores.
 
         They share no object, since the checker would count that sharing as part of the state.
         """
@@ -231,13 +231,13 @@ class Codec:
                 as_set((self.thaw(client), self.thaw(result)) for client, result in results),
                 as_set(map(self.thaw, abandoned)),
             )
-            for state, results, abandoned in possibilities
+            for state, results, abandoned in configurations
         )
 
-    def load(self, stored: frozenset[Member]) -> list[Possibility]:
+    def load(self, stored: frozenset[Member]) -> list[Configuration]:
         """Undo `store`."""
         return [
-            Possibility(
+            Configuration(
                 self.freeze(state),
                 frozenset((self.freeze(c), self.freeze(r)) for c, r in values_in(results)),
                 in_order(map(self.freeze, values_in(abandoned))),
@@ -254,9 +254,9 @@ class Effect(NamedTuple):
 
 
 class Linearizations:
-    """The pending calls and possibilities of a `History`, while it handles one Call or Return."""
+    """The pending calls and configurations of a `History`, while it handles one Call or Return."""
 
-    def __init__(self, codec: Codec, pending: list[Call], possible: list[Possibility]) -> None:
+    def __init__(self, codec: Codec, pending: list[Call], possible: list[Configuration]) -> None:
         self.codec = codec
         self.pending = {codec.freeze(call.client): codec.freeze(call) for call in pending}
         self.possible = possible
@@ -269,10 +269,10 @@ class Linearizations:
             self.abandon(client)
         self.pending[client] = self.codec.freeze(call)
         # A fixed order of the specification's calls keeps this handler repeatable.
-        queue = sorted(self.possible, key=lambda possibility: repr(possibility.state))
+        queue = sorted(self.possible, key=lambda configuration: repr(configuration.state))
         seen = set(queue)
-        for possibility in queue:  # the queue grows during the loop
-            for successor in self.successors(possibility):
+        for configuration in queue:  # the queue grows during the loop
+            for successor in self.successors(configuration):
                 if successor not in seen:
                     seen.add(successor)
                     queue.append(successor)
@@ -283,14 +283,14 @@ class Linearizations:
         call = self.codec.thaw(self.pending.pop(client))
         anonymous = self.codec.freeze(Call(None, call.method, *call.args, **dict(call.kwargs)))
         self.possible = [
-            possibility._replace(abandoned=in_order((*possibility.abandoned, anonymous)))
-            if possibility.result_of(client) is None
-            else possibility.without_result(client)
-            for possibility in self.possible
+            configuration._replace(abandoned=in_order((*configuration.abandoned, anonymous)))
+            if configuration.result_of(client) is None
+            else configuration.without_result(client)
+            for configuration in self.possible
         ]
 
     def end(self, returned: Return) -> Failure | None:
-        """Keep the possibilities that explain a return, or say why there is none."""
+        """Keep the configurations that explain a return, or say why there is none."""
         client = self.codec.freeze(returned.client)
         call = self.pending.pop(client, None)
         if call is None:
@@ -313,19 +313,23 @@ class Linearizations:
         )
         return None
 
-    def successors(self, possibility: Possibility) -> Iterator[Possibility]:
+    def successors(self, configuration: Configuration) -> Iterator[Configuration]:
         """Yield what follows if one more call takes effect."""
-        state, results, abandoned = possibility
+        state, results, abandoned = configuration
         for client in in_order(self.pending):
-            if possibility.result_of(client) is None:
+            if configuration.result_of(client) is None:
                 effect = self.effect(state, self.pending[client])
                 if isinstance(effect, Effect):
-                    yield Possibility(effect.state, results | {(client, effect.result)}, abandoned)
+                    yield Configuration(
+                        effect.state, results | {(client, effect.result)}, abandoned
+                    )
         for index, call in enumerate(abandoned):
             effect = self.effect(state, call)
             # Skip an abandoned call that changes nothing: `most_general` would drop the result.
             if isinstance(effect, Effect) and effect.state != state:
-                yield Possibility(effect.state, results, abandoned[:index] + abandoned[index + 1 :])
+                yield Configuration(
+                    effect.state, results, abandoned[:index] + abandoned[index + 1 :]
+                )
 
     def apply(self, state: Form, operation: Form) -> Effect | str:
         """Run a call on a copy of a state. If it raises, return the name of the exception's class.
@@ -363,15 +367,16 @@ class Linearizations:
         )
 
 
-def most_general(possibilities: Iterable[Possibility]) -> list[Possibility]:
-    """Return the possibilities without the redundant ones.
+def most_general(configurations: Iterable[Configuration]) -> list[Configuration]:
+    """Return the configurations without the redundant ones.
 
-    A possibility is redundant if another differs from it only by having more abandoned calls.
-    Abandoned calls need not take effect, so the other possibility allows every future that it does.
+    A configuration is redundant if another differs from it only by having more abandoned calls.
+    Abandoned calls need not take effect, so the other configuration allows every future that it
+    does.
     """
-    groups: defaultdict[Possibility, set[tuple[Form, ...]]] = defaultdict(set)
-    for possibility in possibilities:
-        groups[possibility._replace(abandoned=())].add(possibility.abandoned)
+    groups: defaultdict[Configuration, set[tuple[Form, ...]]] = defaultdict(set)
+    for configuration in configurations:
+        groups[configuration._replace(abandoned=())].add(configuration.abandoned)
     return [
         common._replace(abandoned=calls)
         for common, group in groups.items()

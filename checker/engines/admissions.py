@@ -1,7 +1,7 @@
 """Help the Python engines to warn about a handler whose results are always discarded.
 
 The search discards a state that exceeds the model's bounds, such as the state constraint. A
-`CutOffs` object lists the steps that may deserve the warning (`awaited`). This module tells that
+`CutOffs` object lists the steps that may deserve the warning (`watched`). This module tells that
 object when a listed step leads to a state within the bounds.
 """
 
@@ -22,15 +22,15 @@ class Admissions:
     def __init__(self, cut_offs: CutOffs | None) -> None:
         self.cut_offs = cut_offs
         # `cut_offs` keeps this mapping up to date. It is nearly always empty.
-        self.awaited = {} if cut_offs is None else cut_offs.awaited
+        self.watched = {} if cut_offs is None else cut_offs.watched
         self.reported: set[ExactTuple] = set()
 
     def report(self, search: Search, i: int, steps: list[int], targets: list[int]) -> None:
-        """Tell `cut_offs` which awaited steps stay within the bounds when fired in state i."""
+        """Tell `cut_offs` which watched steps stay within the bounds when fired in state i."""
         model = search.model  # not cached: the model gains steps when a search resumes
         assert self.cut_offs is not None
         target_by_step = dict(zip(steps, targets, strict=True))
-        for index in self.cut_offs.awaited_steps(model):
+        for index in self.cut_offs.watched_steps(model):
             step = model.steps[index]
             # Skip a pruned or disabled step. A missing edge normally means disabled. But a step
             # with `needs_effect` also has no edge if it ran and changed nothing.

@@ -10,7 +10,7 @@ results are reused.
 
 Outside a search, each node is one ordinary object: see `live.py`, `savepoint.py` and `running.py`.
 
-A choice sequence lists the option to take at each of a handler's choices. The *guards* check that a
+A choice sequence lists the option to take at each of a handler's choices. The guards check that a
 handler is pure: it must not use clocks or I/O, or change globals. A *live* node is one ordinary
 object that its handlers change in place.
 

@@ -5,7 +5,7 @@ that two nodes share one list, or that a dict acts as a disk and survives a rest
 warning, because the argument may be mere configuration.
 
 Stored node states lose the identity of objects. So each state remembers where the node keeps its
-copies, as *paths* such as `.peers`. A `Watch` detects a change in one object.
+copies, as attribute paths such as `.peers`. A `Watch` detects a change in one object.
 """
 
 from __future__ import annotations

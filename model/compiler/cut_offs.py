@@ -3,10 +3,9 @@
 If every call of a handler leads to a state beyond the bounds, that part of the protocol is
 untested.
 
-Watching every transition for this would be slow. So an action, such as a delivery, is watched
-(*awaited*) only after it makes a new kind of handler call. When such an action stays within the
-bounds, the search engine reports that through `admit`. Usually the first transition does, and the
-watching ends.
+Watching every transition for this would be slow. So an action, such as a delivery, is watched only
+after it makes a new kind of handler call. When such an action stays within the bounds, the search
+engine reports that through `admit`. Usually the first transition does, and the watching ends.
 """
 
 from __future__ import annotations
@@ -35,9 +34,9 @@ class CutOffs:
     def __init__(self) -> None:
         self.made: set[CallKind] = set()
         self.inside: set[CallKind] = set()
-        self.awaited: dict[Hashable, set[CallKind]] = {}  # by the `narrowed_key` of an action
+        self.watched: dict[Hashable, set[CallKind]] = {}  # by the `narrowed_key` of an action
         self.packet_kinds: dict[str, str] = {}  # by digest
-        self.known_steps: tuple[object, list[int]] = None, []  # a cache for `awaited_steps`
+        self.known_steps: tuple[object, list[int]] = None, []  # a cache for `watched_steps`
 
     def add(self, key: Hashable, action: str, outcomes: Iterable[Outcome | Disabled]) -> None:
         """Record the calls in the outcomes of one evaluation of an action."""
@@ -46,17 +45,17 @@ class CutOffs:
                 for call in self.calls(action, outcome.events):
                     if call not in self.inside:
                         self.made.add(call)
-                        if key not in self.awaited:
+                        if key not in self.watched:
                             self.known_steps = None, []
-                        self.awaited.setdefault(key, set()).add(call)
+                        self.watched.setdefault(key, set()).add(call)
 
-    def awaited_steps(self, model: Model) -> Sequence[int]:
+    def watched_steps(self, model: Model) -> Sequence[int]:
         """Return the indices of the steps to watch: each has a call not yet seen within bounds."""
         if self.known_steps[0] is not model.steps:
             indices = [
                 index
                 for index, step in enumerate(model.steps)
-                if isinstance(step.act, Branch) and step.act.action.narrowed_key in self.awaited
+                if isinstance(step.act, Branch) and step.act.action.narrowed_key in self.watched
             ]
             self.known_steps = model.steps, indices
         return self.known_steps[1]
@@ -73,9 +72,9 @@ class CutOffs:
         if isinstance(context, Disabled):
             return
         self.inside.update(self.calls(step.action, context.events))
-        for key, calls in [*self.awaited.items()]:
+        for key, calls in [*self.watched.items()]:
             if calls <= self.inside:
-                del self.awaited[key]
+                del self.watched[key]
                 self.known_steps = None, []
 
     def calls(self, action: str, events: Iterable[Event]) -> list[CallKind]:

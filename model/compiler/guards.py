@@ -2,7 +2,8 @@
 
 The search caches the result of each call, which is wrong if the code changes a global or reads a
 clock. *Guards* watch for such impurities. This module covers frozen (immutable) nodes, properties,
-and moves that the user wrote as functions. *Class nodes*, which are mutable, have separate guards.
+and moves that the user wrote as functions. Subclasses of `Node`, which are mutable, have separate
+guards.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Prove that a sequence of steps can repeat forever, although it raises some numbers each time.
 
 A counterexample to liveness is normally a cycle of states. If a sequence number grows in each
-*iteration* (one pass through the steps), no state recurs, so the repetition needs a proof.
+iteration of the cycle, no state recurs, so the repetition needs a proof.
 
 The proof is by induction. An int n that an iteration raises by d is replaced by a symbolic
 `Number`, n + d * k, which is its value at the start of any iteration k. The steps are then run on

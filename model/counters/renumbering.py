@@ -4,7 +4,7 @@ A counter, such as a sequence number, is a symbolic `Number`. It is identified b
 *point* (see `nodes/counters/__init__.py`).
 
 A mutable node is stored in a frozen form, which refers to each Number by name. To renumber the
-node, those names are bound to the new Numbers, and the object is rebuilt (*thawed*) and frozen
+node, those names are bound to the new Numbers, and the object is thawed and frozen
 again. Freezing also normalizes the order of its sets and dicts.
 """
 

@@ -1,6 +1,6 @@
 """Track which crashes, partitions and disconnects a simulated or real run may still inject.
 
-Each kind of fault has a *budget*, such as `Network(crashes=2)`. This module also reads the
+Each kind of fault has a budget, such as `Network(crashes=2)`. This module also reads the
 network's transport and latency.
 """
 
@@ -64,7 +64,7 @@ class FaultState:
         """Return whether a partition blocks either direction between two nodes."""
         return not self.blocked.isdisjoint([(u, v), (v, u)])
 
-    def accounts(self, effect: object, fault: str) -> dict[tuple[str, Names], float]:
+    def limits_on(self, effect: object, fault: str) -> dict[tuple[str, Names], float]:
         """Return the limits that this fault counts against, keyed like `spent`."""
         assert self.net is not None
         budget = FaultBudget(self.net, fault)
@@ -94,7 +94,7 @@ class FaultState:
             case Change() if fault == TIMEOUT:
                 # A timeout cuts exactly one link.
                 return self.separates(*effect.cuts[0])
-        limits = self.accounts(effect, fault)
+        limits = self.limits_on(effect, fault)
         return bool(limits) and all(self.spent[key] < limit for key, limit in limits.items())
 
     def record(self, effect: object, fault: str) -> None:
@@ -113,4 +113,4 @@ class FaultState:
             case Crash(who) if fault:
                 self.recovering.add(who)
         if fault not in ("", TIMEOUT) and not isinstance(effect, Heal | Restart):
-            self.spent.update(self.accounts(effect, fault).keys())
+            self.spent.update(self.limits_on(effect, fault).keys())

@@ -1,7 +1,7 @@
 """Execute the steps of one node in a simulated or real run, with the same semantics as the checker.
 
 The driver passes events to a `NodeRunner`, and sends the messages that it returns. A handler
-*defers* an event by returning LATER.
+defers an event by returning LATER.
 """
 
 from __future__ import annotations

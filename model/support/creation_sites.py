@@ -17,7 +17,7 @@ from roamcheck.nodes.analysis.origins import Origin, origin_of
 from roamcheck.nodes.class_node import Blueprint
 
 
-class Maker(NamedTuple):
+class Caller(NamedTuple):
     """A frame of the user's code that was on the stack when a network was made."""
 
     code: CodeType
@@ -28,14 +28,14 @@ class Maker(NamedTuple):
 
 # The frames that created each network, innermost first. A network is keyed by the `Blueprint` of
 # its first mutable node, which copies of the network share.
-MAKERS = WeakKeyDictionary[Blueprint, dict[tuple[CodeType, int], Maker]]()
+CALLERS = WeakKeyDictionary[Blueprint, dict[tuple[CodeType, int], Caller]]()
 
 
-def note_makers(nodes: object) -> None:
+def note_callers(nodes: object) -> None:
     """Record the user's frames on the stack. `nodes` is `Network.nodes`, not yet validated."""
     if (blueprint := first_blueprint(nodes)) is None:
         return
-    known = MAKERS.setdefault(blueprint, {})
+    known = CALLERS.setdefault(blueprint, {})
     frame: FrameType | None = sys._getframe()
     while frame is not None:
         if origin_of(frame.f_globals) is Origin.USER:
@@ -43,13 +43,15 @@ def note_makers(nodes: object) -> None:
             names = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
             given = {name: frame.f_locals.get(name) for name in names}
             switches = {name: v for name, v in given.items() if type(v) in (bool, int, str)}
-            known[code, frame.f_lineno] = Maker(code, frame.f_lineno, frame.f_globals, {**switches})
+            known[code, frame.f_lineno] = Caller(
+                code, frame.f_lineno, frame.f_globals, {**switches}
+            )
         frame = frame.f_back
 
 
-def makers_of(nodes: object) -> list[Maker]:
+def callers_of(nodes: object) -> list[Caller]:
     blueprint = first_blueprint(nodes)
-    return [] if blueprint is None else [*MAKERS.get(blueprint, {}).values()]
+    return [] if blueprint is None else [*CALLERS.get(blueprint, {}).values()]
 
 
 def first_blueprint(nodes: object) -> Blueprint | None:

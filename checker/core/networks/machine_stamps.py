@@ -1,16 +1,17 @@
 """Warn if a timestamp from the real clock reaches nodes that run on the model's simulated clock.
 
 For example, `Inject(n, Bundle(created=time.time()))` runs before the model starts. That timestamp
-(*stamp*) is years ahead of the model's clock, so the message never expires. A node that wrongly
-accepts expired messages then passes.
+is years ahead of the model's clock, so the message never expires. A node that wrongly accepts
+expired messages then passes.
 
 Under pytest, the clock is often read before the check starts, too early to be intercepted. So the
 source is analysed instead:
 
-* `StampFlow` finds clock values that reach the *makers*, the functions that were running when the
-  network was created. It may be wrong, since it follows both sides of most branches. So it warns
-  only if the network also holds a value that looks like a time.
-* `StampReader` finds the stamps that node code gets from globals, classes, closures and defaults.
+* `StampFlow` finds clock values that reach the callers of `Network`, direct or indirect. It may be
+  wrong, since it follows both sides of most branches. So it warns only if the network also holds a
+  value that looks like a time.
+* `StampReader` finds the timestamps that node code gets from globals, classes, closures and
+  defaults.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from typing import Any, override
 from roamcheck.model.classes.lowering import ClassNodes
 from roamcheck.model.compiler.user_code import function_moves, property_functions
 from roamcheck.model.network import Inject, Network, is_bare
-from roamcheck.model.support.creation_sites import Maker, makers_of
+from roamcheck.model.support.creation_sites import Caller, callers_of
 from roamcheck.nodes.analysis.bytecode import nested_code
 from roamcheck.nodes.analysis.import_flow import ImportFlow, Keywords, assigned, function_key
 from roamcheck.nodes.analysis.import_values import Scope, Source, Value, either, literal
@@ -59,7 +60,7 @@ def machine_stamps(network: Network, classes: ClassNodes, is_read: bool) -> list
     """Return a warning for each real-clock stamp. `is_read` says that a run has read a clock."""
     guards = classes.guards
     is_harmless = guards.shared.is_harmless
-    makers = makers_of(network.nodes)
+    callers = callers_of(network.nodes)
     # Drop moves listed without arguments, such as `Walk`. They hold no data, and may expand to
     # millions of moves.
     network = replace(network, may=[move for move in network.may if not is_bare(move)])
@@ -67,11 +68,11 @@ def machine_stamps(network: Network, classes: ClassNodes, is_read: bool) -> list
     scan = Scan(is_harmless, lazy_beyond=kinds)
     scan.add("", (*kinds, *classes.roots, *function_moves(network)))
     code = [entry for entry in scan.code.values() if origin_of(entry[1]) is Origin.USER]
-    flow = StampFlow(network, makers, scan)
+    flow = StampFlow(network, callers, scan)
     for _, namespace in code:
         flow.module(namespace)
-    for maker in reversed(makers):  # an outer function defines the closure of an inner one
-        flow.follow(maker)
+    for caller in reversed(callers):  # an outer function defines the closure of an inner one
+        flow.follow(caller)
     reader = StampReader(flow, scan.visited, is_harmless)
     functions, _ = parse_functions(node_code(code, kinds, guards.executed))
     # Analyse default factories and `__post_init__` separately. A clock call there does not prove
@@ -88,9 +89,9 @@ def machine_stamps(network: Network, classes: ClassNodes, is_read: bool) -> list
     holders = certain or [name for name, value in data if may_be_time(value)]
     if holders:
         stamps += [source._replace(variable=holders[0]) for source in flow.passed]
-    if certain and makers and not flow.passed and not any(map(clock_name, network.harmless)):
+    if certain and callers and not flow.passed and not any(map(clock_name, network.harmless)):
         # The network holds a stamp of unknown origin, perhaps from a fixture or a library.
-        place = location(makers[0].code, makers[0].line)
+        place = location(callers[0].code, callers[0].line)
         stamps.append(Source("a reading that is passed on", place, certain[0]))
     by_place = {source.place: source for source in reversed(stamps)}
     if guards.import_time is not None:  # one warning for a line is enough
@@ -112,38 +113,38 @@ def warning(source: Source) -> CodedWarning:
 
 
 class StampFlow(ImportFlow):
-    """Follows clock readings through the source. `passed` collects those that reach a maker."""
+    """Follows clock readings through the source. `passed` collects those that reach a caller."""
 
-    def __init__(self, network: Network, makers: list[Maker], scan: Scan) -> None:
+    def __init__(self, network: Network, callers: list[Caller], scan: Scan) -> None:
         super().__init__()
         self.harmless = {*network.harmless}
         self.node_classes = {blueprint.kind.__name__ for blueprint in network.blueprints()}
         self.classes = {each.__name__: each for each in scan.visited.values() if is_a(each, type)}
-        self.lines = {(id(maker.namespace), maker.line) for maker in makers}
+        self.lines = {(id(caller.namespace), caller.line) for caller in callers}
         self.passed: dict[Source, None] = {}
-        # Collect the constants in the makers' code, including precomputed ones like `24 * 3600`.
+        # Collect the constants in the callers' code, including precomputed ones like `24 * 3600`.
         # `evaluate` adds more.
-        codes = (code for maker in makers for code in nested_code(maker.code))
+        codes = (code for caller in callers for code in nested_code(caller.code))
         self.constants = {constant for code in codes for constant in code.co_consts}
 
     def is_constant(self, value: object) -> bool:
         return type(value) in (int, float, str, bytes) and value in self.constants
 
-    def follow(self, maker: Maker) -> None:
-        scope = self.module(maker.namespace).scope
+    def follow(self, caller: Caller) -> None:
+        scope = self.module(caller.namespace).scope
         assert scope is not None
-        if maker.code.co_name == "<module>":
+        if caller.code.co_name == "<module>":
             return
-        for each in parse_functions([(maker.code, maker.namespace)])[0]:
+        for each in parse_functions([(caller.code, caller.namespace)])[0]:
             tree = each.tree
-            function = self.functions.get(function_key(tree, maker.namespace))
+            function = self.functions.get(function_key(tree, caller.namespace))
             function = function or self.define(tree, scope)
             # The caller may have passed its own arguments, so each value is the default or unknown.
             given: Keywords = {str(k): either(v, Value()) for k, v in function.parts.items()}
             changed = {name for part in ast.iter_child_nodes(tree) for name in assigned(part)}
-            for name in maker.switches.keys() - changed:
-                if not may_be_time(maker.switches[name]):
-                    given[name] = literal(maker.switches[name])
+            for name in caller.switches.keys() - changed:
+                if not may_be_time(caller.switches[name]):
+                    given[name] = literal(caller.switches[name])
             self.calls = 0
             with suppress(RecursionError):
                 self.run_function(function, tree, [], given)

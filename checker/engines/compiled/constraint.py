@@ -45,7 +45,7 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
         selected = varying[lo : lo + search.memory.batch]
         outcomes[selected[table.outside(successors(selected))]] = OUTSIDE
     cut_offs = search.context.cut_offs
-    if cut_offs is not None and cut_offs.awaited:
+    if cut_offs is not None and cut_offs.watched:
         inside = outcomes != OUTSIDE
         report_admitted(search, cut_offs, batch, origin[inside], indices[inside])
     outside = np.flatnonzero(outcomes == OUTSIDE)
@@ -60,7 +60,7 @@ def prune_candidates(search: BatchExpander, batch: Chunk) -> None:
 def report_admitted(
     search: BatchExpander, cut_offs: CutOffs, batch: Chunk, origin: Integers, indices: Integers
 ) -> None:
-    """Tell `cut_offs` which of its `awaited_steps` have led to a state within the constraint.
+    """Tell `cut_offs` which of its `watched_steps` have led to a state within the constraint.
 
     `cut_offs` uses this to warn about handlers whose results are always dropped. Each step effect
     is reported once. `indices` are the successors within the constraint, and `origin` their
@@ -68,9 +68,9 @@ def report_admitted(
     """
     model = search.model
     steps = search.candidates.step.take(indices)
-    is_awaited = np.zeros(len(model.steps), bool)
-    is_awaited[cut_offs.awaited_steps(model)] = True
-    selected = np.flatnonzero(is_awaited[steps])
+    is_watched = np.zeros(len(model.steps), bool)
+    is_watched[cut_offs.watched_steps(model)] = True
+    selected = np.flatnonzero(is_watched[steps])
     patches = search.candidates.patch.take(indices[selected])
     distinct, first = np.unique(patches, return_index=True)
     reported = search.tables.constraints.reported

@@ -168,7 +168,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         """
         # The inner loop can expand many states, but returns only the last one's edges. So give it a
         # single state if all edges are needed.
-        needs_all_edges = self.keeps_edges or self.admissions.awaited
+        needs_all_edges = self.keeps_edges or self.admissions.watched
         self.current_step = -1  # the loop sets it if the exception is a step's
         try:
             steps, targets, is_active = self.inner_loop(i, i if needs_all_edges else end)
@@ -183,7 +183,7 @@ class MemoizedSearch(MemoTables, reference.ReferenceSearch):
         i = self.current_state
         # `record_edges` also checks the properties of quiescent states. So call it for a state that
         # no node step changes, even if no edges are kept.
-        if self.keeps_edges or self.admissions.awaited or not is_active:
+        if self.keeps_edges or self.admissions.watched or not is_active:
             self.record_edges(i, steps, targets, is_active)
         return i + 1
 

@@ -39,7 +39,7 @@ class Automorphism:
     def __init__(self, layout: NetworkLayout, swap: Swap) -> None:
         """Match each link, move, fault counter, slot and initial state with its image.
 
-        `moves`, `slots` and each list in `accounts` (one per fault budget) map an index to the
+        `moves`, `slots` and each list in `key_indices` (one per fault budget) map an index to the
         index of its image. `origins` does so for the initial states to which restarted nodes
         return.
         """
@@ -62,7 +62,7 @@ class Automorphism:
                 example = f"background has {timer}, but not {swap(timer)}"
                 raise asymmetry(swap, example, UNIFORM_HINT)
         budgets = layout.losses, layout.duplicates, layout.disconnects, layout.crashes
-        self.accounts = {budget.name: self.match_accounts(budget) for budget in budgets}
+        self.key_indices = {budget.name: self.match_keys(budget) for budget in budgets}
         self.slots = [*map(self.slot_image, layout.names)]
         self.match_initial_states()
 
@@ -112,7 +112,7 @@ class Automorphism:
                     example = f"{keyword} has {pair}, but not {self.swap(pair)}"
                     raise asymmetry(self.swap, example, UNIFORM_HINT)
 
-    def match_accounts(self, budget: FaultBudget) -> list[int]:
+    def match_keys(self, budget: FaultBudget) -> list[int]:
         """Return, for each counter of a fault budget, the index of its counterpart.
 
         Raises SymmetryUnavailable if the budget tells the swapped nodes apart.
@@ -136,7 +136,7 @@ class Automorphism:
         """Return the image of what remains of a budget: a number, or one for each key."""
         if not isinstance(value, tuple):
             return value
-        return tuple(value[account] for account in self.accounts[budget])
+        return tuple(value[index] for index in self.key_indices[budget])
 
     def match(self, sequences: Sequence[Sequence[Any]]) -> list[int]:
         """Pair each sequence of moves with its image, and return the index of each move's image.

@@ -72,7 +72,7 @@ class Crashes(Fault):
         self, factory: StepFactory, node: str, slots: SlotValues, _: object
     ) -> Iterator[Outcome | Disabled]:
         """Crash a node, and charge the remaining budget."""
-        remaining = charged(slots[REMAINING], self.layout.crashes.accounts(node))
+        remaining = charged(slots[REMAINING], self.layout.crashes.key_indices(node))
         if remaining is None:
             return iter([used_up("crashes")])
         after = {**slots, REMAINING: remaining, recovering(node): True}

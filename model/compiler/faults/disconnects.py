@@ -50,7 +50,7 @@ class Disconnects(Fault):
         self, a: str, b: str, slots: SlotValues, _: object
     ) -> Iterator[Outcome | Disabled]:
         """Cut the link between `a` and `b`, and charge the remaining budget one disconnect."""
-        remaining = charged(slots[REMAINING], self.layout.disconnects.accounts(a, b))
+        remaining = charged(slots[REMAINING], self.layout.disconnects.key_indices(a, b))
         if remaining is None:
             return iter([used_up("disconnects")])
         return cut_outcomes(self.layout, a, b, {**slots, REMAINING: remaining})

@@ -1,6 +1,6 @@
 """Model network partitions, which silently block messages in one or both directions.
 
-A partition has one of two *causes*: a `Partition` move that the user lists, or the budget
+A partition has one of two causes: a `Partition` move that the user lists, or the budget
 `Network(partitions=N)`, which tries every split of the nodes.
 """
 

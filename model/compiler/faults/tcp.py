@@ -15,7 +15,7 @@ A model begins with one lane. A search that needs more lanes rebuilds the model
     ("opening", u, v)    an `Opening` for each connection of which v has yet to learn. Until then,
                          v's number for it is negative, in "ends" and in "ended"
 
-A connection is older if the *sender* learned of it earlier, so its two directions can be in
+A connection is older if the sender learned of it earlier, so its two directions can be in
 different lanes. When it ends, the newer ones move down. Lanes add no states: the order of the
 connections is part of the state anyway, since a send uses the newest.
 

@@ -24,7 +24,7 @@ from .base import Fault
 class TimerResets(Fault):
     """Keeps each timer's fairness bit, which flips whenever the timer is reset.
 
-    A node's `clocks` hold `(timer,)` for each bit that is set. The methods get a step's *events*,
+    A node's `clocks` hold `(timer,)` for each bit that is set. The methods get a step's events,
     each as (node, handler, arguments).
     """
 

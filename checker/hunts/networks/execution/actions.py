@@ -172,8 +172,8 @@ class Actions(dict[Key, list[SparseAction]]):
         ends: Any = key[1]
         if key[0].startswith(CRASH_IN_HANDLER):
             whole = self[key[0].removeprefix(CRASH_IN_HANDLER), ends, key[2]]
-            twin = partial(layout.fault(SparseCuts).twin_for, self.callable_nodes(key))
-            return [action._replace(act=twin(action.act)) for action in whole]
+            crashing = partial(layout.fault(SparseCuts).crashing_for, self.callable_nodes(key))
+            return [action._replace(act=crashing(action.act)) for action in whole]
         if key[0] == RENEW:
             renewed = layout.fault(Renewal).renewed
             return [SparseAction(lambda slots, _: [Outcome(slots, {})], cost=renewed)]

@@ -122,11 +122,11 @@ class SparseCuts(Cuts):
     def crash_slots(self) -> Mapping[str, list[SlotName]]:  # type: ignore[override]
         return self.crash_slots_of(self.victims)
 
-    def twin_for(self, nodes: Sequence[str], act: Act) -> Act:
-        twin = self.twin(lambda slots, message: act(SparseState(slots), message))
+    def crashing_for(self, nodes: Sequence[str], act: Act) -> Act:
+        crashing_copy = self.crashing_copy(lambda slots, message: act(SparseState(slots), message))
 
         def cut_act(slots: SlotValues, message: Any) -> Iterable[Outcome | Disabled]:
             self.victims = nodes
-            return twin(slots, message)
+            return crashing_copy(slots, message)
 
         return cut_act

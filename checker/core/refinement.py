@@ -1,12 +1,14 @@
 """Search a timed network with a coarse clock, and use a finer one if that gives a false result.
 
+This is counterexample-guided abstraction refinement (CEGAR), in which only time is abstracted.
+
 Exact clock ticks can make a model huge. A *widened* model has a longer tick, and rounds minimum
 delays down and maximum delays up. A long timer may fire at any time after `horizon` ticks (see
 `model/compiler/faults/ticks.py`). The tick and the horizon are the model's *scale*.
 
 Widening only adds executions, so the verdicts `holds` and `unreachable` are final on any scale. But
-a counterexample may be impossible with the exact durations, which is called a *conflict*. The
-search is then repeated with a shorter tick, a longer horizon, or no widening.
+a counterexample may be spurious: its steps conflict with the exact durations. The search is then
+repeated with a shorter tick, a longer horizon, or no widening.
 """
 
 from __future__ import annotations

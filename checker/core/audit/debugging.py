@@ -1,7 +1,7 @@
 """Replay a stored execution (a trace) under pdb or debugpy, and stop at the user's breakpoints.
 
 A trace does not store the choices made within its steps. Finding them runs handlers several times,
-which would hit breakpoints needlessly. So a silent *rehearsal* finds the choices first.
+which would hit breakpoints needlessly. So a silent dry run finds the choices first.
 
 Then the trace runs once on new, ordinary Python objects. Their coroutines survive from step to
 step, so pdb's `next` can pass an `await`. As in a search, handlers may not do I/O. But here they
@@ -50,7 +50,7 @@ CANNOT_GO_ON = (Unrepeatable, Inconclusive, RoamcheckError, KeyError)
 INPUT = input
 
 
-class Rehearsal(NamedTuple):
+class RecordedRun(NamedTuple):
     """The random state and the choices that repeat a trace, or its first steps."""
 
     random_state: Any  # makes the executor start in the trace's initial state
@@ -87,7 +87,7 @@ class Debugger(pdb.Pdb):
         current = stack[position]
         shown: list[tuple[FrameType, int]] = []
         for entry in stack:
-            if entry[0].f_code is perform.__code__:
+            if entry[0].f_code is run_steps.__code__:
                 shown.clear()
             elif entry is current or self.is_visible(entry[0]):
                 shown.append(entry)
@@ -144,11 +144,11 @@ def debug(trace: Trace, only_step: int | None = None) -> str | None:
         nonlocal done, has_begun
         if has_begun:  # what is typed at the prompt may end the run, but must not restart it
             return
-        rehearsal = rehearse(builder, model, trace)
+        recorded = dry_run(builder, model, trace)
         has_begun = True
         with suppress(RebuildModel, *CANNOT_GO_ON), at_terminal(debugger.stdout):
             try:
-                stages = perform(builder, model, rehearsal, trace.property, mute)
+                stages = run_steps(builder, model, recorded, trace.property, mute)
                 for _, debugger.heading in headings:
                     mute(False)
                     if next(stages, None) is None or debugger.has_quit:
@@ -183,7 +183,7 @@ def live_lockstep(builder: ModelBuilder, model: Model) -> NetworkLockstep:
     return lockstep
 
 
-def rehearse(builder: ModelBuilder, model: Model, trace: Trace) -> Rehearsal:
+def dry_run(builder: ModelBuilder, model: Model, trace: Trace) -> RecordedRun:
     with HandlerOutput().diverted():
         runner = LiveRerun(model, str, live_lockstep(builder, model))
         path = path_in(model, trace)
@@ -194,22 +194,21 @@ def rehearse(builder: ModelBuilder, model: Model, trace: Trace) -> Rehearsal:
             for index in path.steps:
                 after = attempt(model, index, state, str)
                 runner.step(index, after)
-                steps.append(
-                    (runner.lockstep.counterparts[index], (*runner.executor.choice_source.taken,))
-                )
+                taken = tuple(runner.executor.choice_source.taken)
+                steps.append((runner.lockstep.counterparts[index], taken))
                 if isinstance(after, tuple):
                     state = after
-    return Rehearsal(runner.random_state, steps)
+    return RecordedRun(runner.random_state, steps)
 
 
-def perform(
+def run_steps(
     builder: ModelBuilder,
     model: Model,
-    rehearsal: Rehearsal,
+    recorded: RecordedRun,
     name: str | None,
     note_rebuild: Callable[[bool], None],
 ) -> Iterator[bool]:
-    """Run the rehearsed steps, and then evaluate the property `name`.
+    """Run the recorded steps, and then evaluate the property `name`.
 
     Yields once after the start, and once after each step.
     """
@@ -219,10 +218,10 @@ def perform(
         # the caller, which mutes the replay.
         objects.before_rebuild = partial(note_rebuild, True)
         objects.on_rebuild = lambda _: note_rebuild(False)
-    executor.rng.setstate(rehearsal.random_state)
+    executor.rng.setstate(recorded.random_state)
     state = executor.start()
     yield True
-    for index, choices in rehearsal.steps:
+    for index, choices in recorded.steps:
         next(executor.choice_source.runs(choices))
         after = attempt(executor.model, index, state, str)
         if after is not None and not isinstance(after, tuple):

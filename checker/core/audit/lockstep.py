@@ -1,9 +1,9 @@
 """Find mistakes in a finished search, by comparing it step by step with random executions.
 
-There are two sides. The *executor* runs the model directly. The *tables* hold the step results that
-the search has memoized, and encode each state as a `Row`. After each step, the executor's state
-must be one of the successors that the tables list. Any of them will do, since the two sides may
-iterate over a set in different orders.
+There are two sides. An `Executor` runs the model directly. The `MemoTables` hold the step results
+that the search has memoized, and encode each state as a `Row`. After each step, the executor's
+state must be one of the successors that the tables list. Any of them will do, since the two sides
+may iterate over a set in different orders.
 
 The tables help to pick untried steps, but never supply the executor's state.
 """

@@ -1,5 +1,8 @@
 """Check a network whose counters, such as sequence numbers, grow without bound.
 
+The technique is data abstraction with refinement. Unlike CEGAR, refinement derives no predicates
+from a spurious counterexample: it only keeps more detail about the numbers.
+
 With ints, such a network has infinitely many states. So the search runs on a *symbolic model*,
 in which `counter` returns a symbolic `Number`. The symbolic model renumbers the counters in each
 state: 7 and 9 may become the same state as 3 and 5. Their order is always kept. A higher

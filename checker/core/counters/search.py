@@ -6,7 +6,7 @@ The resolution of the symbolic model is raised in two cases:
 * A counterexample of the symbolic model cannot be repeated with ints. The other verdicts remain
   valid.
 
-If no resolution would do (a *refusal*), a limited search with ints can still find a violation.
+If no resolution would do, a limited search with ints can still find a violation.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Suggest edits to the user's code that turn an ever-growing int into a `roamcheck.counter`.
 
-A growing int, such as a sequence number, makes a model infinite. If its starting value is *marked*,
-as in `counter(0)`, the checker can renumber it to keep it small.
+A growing int, such as a sequence number, makes a model infinite. If its starting value is declared
+as `counter(0)`, the checker can renumber it to keep it small.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ handler call, a hashable snapshot of the node (its *form*) is looked up in a tab
 table is *known*: all runs share it, and the cached results of its handlers.
 
 A handler changes the node object in place. If an earlier state is needed again, a new object is
-rebuilt (*thawed*) from its form. If states rarely repeat, no more snapshots are taken.
+thawed from its form. If states rarely repeat, no more snapshots are taken.
 """
 
 from __future__ import annotations

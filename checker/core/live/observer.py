@@ -1,8 +1,8 @@
 """Evaluate a network's properties in each state of a random run, with little repeated work.
 
 An *instance* is a property applied to particular nodes, such as `agree(a, b)`. Instances that read
-the same nodes form a *group*. A group is evaluated only when one of its nodes changes. Node states
-that have passed before are skipped. If an instance seems to fail, the executor checks the whole
+the same nodes are evaluated as a group, and only when one of those nodes changes. Node states that
+have passed before are skipped. If an instance seems to fail, the executor checks the whole
 property.
 """
 
@@ -229,7 +229,7 @@ class Observer:
         active = [index for index in untried if steps[index].kind.is_node_step]
         # Assume that messages can be delivered, unless some handler has returned LATER. Trying a
         # delivery would cost a rebuild of its node.
-        if not executor.has_deferred and any(index in executor.shortcuts for index in active):
+        if not executor.has_deferred and any(index in executor.fast_paths for index in active):
             return []
         failures = self.suspects_at_rest(state)
         final = [n for n in self.by_kind[PropertyKind.EVENTUALLY_ALWAYS] if self.may_fail(n, state)]

@@ -3,8 +3,8 @@
 Such a property ignores the state, or is about a class that no node has. The usual mistake is to
 read the node objects that were passed to `Network`, which never change.
 
-To find that mistake, the property is called on *tripwires*: dummy arguments that record any use.
-Properties are deterministic, so a property that touches no tripwire has the same result in every
+To find that mistake, the property is called on test spies: dummy arguments that record any use.
+Properties are deterministic, so a property that touches no spy has the same result in every
 state.
 """
 
@@ -43,10 +43,10 @@ NO_STATE = (
     "reads nothing of the state; take a node or `net` as a parameter and read that, since the"
     " objects passed to Network and other variables do not follow the state"
 )
-# Python looks up these methods without `__getattribute__`, so a tripwire must define them. Other
+# Python looks up these methods without `__getattribute__`, so a spy must define them. Other
 # operators raise TypeError.
 IMPLICIT_METHODS = ("__eq__", "__ne__", "__hash__", "__bool__", "__repr__", "__format__", "__dir__")
-UNSEEN_USES = {"type", "id", "is_", "is_not", "callable"}  # uses that a tripwire cannot detect
+UNSEEN_USES = {"type", "id", "is_", "is_not", "callable"}  # uses that a spy cannot detect
 
 
 def idle_properties(
@@ -117,18 +117,18 @@ def constant_result(compiler: NetworkCompiler, func: PropertyFunction) -> bool |
     """Return whether a property that ignores the state holds, or None if it may read the state."""
     uses: list[object] = []
 
-    def trip(*arguments: object) -> NoReturn:
+    def on_use(*arguments: object) -> NoReturn:
         uses.append(arguments)  # record the use, since the property may catch the exception
         raise LookupError
 
     def read_net(_: object, name: str) -> dict[str, object]:
         # The names of the nodes are the same in every state.
         return (
-            {node: tripwire(trip, trip) for node in compiler.nodes} if name == "nodes" else trip()
+            {node: spy(on_use, on_use) for node in compiler.nodes} if name == "nodes" else on_use()
         )
 
     arguments = {
-        name: tripwire(trip, read_net if name == "net" else trip)
+        name: spy(on_use, read_net if name == "net" else on_use)
         for name in required_parameters(func)
     }
     with suppress(Exception), failures_as_assertions():
@@ -141,13 +141,13 @@ def constant_result(compiler: NetworkCompiler, func: PropertyFunction) -> bool |
     return None
 
 
-def tripwire(trip: object, read: object) -> object:
-    methods = dict.fromkeys(IMPLICIT_METHODS, trip) | {"__getattribute__": read}
-    return type("Tripwire", (), methods)()
+def spy(on_use: object, read: object) -> object:
+    methods = dict.fromkeys(IMPLICIT_METHODS, on_use) | {"__getattribute__": read}
+    return type("Spy", (), methods)()
 
 
 def may_use_unseen(code: CodeType) -> bool:
-    """Return whether code may test a node's type or identity, which tripwires cannot detect.
+    """Return whether code may test a node's type or identity, which spies cannot detect.
 
     `is None` does not count.
     """

@@ -1,6 +1,6 @@
 """Report what a complete search of a network left untested.
 
-That includes lines that never ran, handlers whose every call exceeded a bound (were *cut off*), and
+That includes lines that never ran, handlers whose every call was cut off by a bound, and
 faults that affected no message.
 """
 

@@ -1,7 +1,7 @@
 """Carry a trace over to a rebuilt model, so that it can be replayed there.
 
 A check builds its model again when it learns more about the user's code. Builds may differ in the
-numbering of steps, in the length of a clock tick, and in whether they *merge* states that differ
+numbering of steps, in the length of a clock tick, and in whether they merge states that differ
 only in the order of a dict's keys.
 """
 

@@ -1,7 +1,7 @@
 """Replay a stored trace file on the current model, and confirm that it behaves the same.
 
-For each step, the file has a *label* (an action and its arguments) and a *digest* (a hash of the
-resulting state). The replay runs the step with that label, and compares the digests. A file from an
+For each step, the file has the action with its arguments, and a digest of the resulting state. The
+replay runs the step with that action and those arguments, and compares the digests. A file from an
 older release may differ because of a known bug fix in roamcheck, a *correction*, which only causes
 a warning.
 """

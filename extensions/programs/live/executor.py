@@ -2,7 +2,7 @@
 
 A step may make choices: which timer fires, whether a write is cut, what `random` returns.
 
-The model compiles a step for every action. The executor's base class has faster shortcuts for
+The model compiles a step for every action. The executor's base class has fast paths for
 common actions, but a run is replayed without them. So after `take`, `choice_source.taken` must be
 the choice sequence with which the compiled step has the same result.
 
@@ -234,7 +234,7 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
 
     @override
     def finish(self, state: State, index: int, call: HandlerCall, outcomes: Any) -> State | None:
-        """Complete a shortcut: let the compiled step route what the handler has sent.
+        """Complete a fast path: let the compiled step route what the handler has sent.
 
         `outcomes` is the result of `call`, so the handler does not run again. The compiled step
         begins a new choice sequence, so the handler's choices are put back in front of it.
@@ -247,7 +247,7 @@ class SamplingExecutor(DirectExecutor, ProgramExecutor):
 
     @override
     def choose(self, options: Sequence[Any]) -> int:
-        """Return the index of an option for a choice in a shortcut, and add it to those taken."""
+        """Return the index of an option for a choice in a fast path, and add it to those taken."""
         # Tells the base class that the call has other outcomes, so it must not memoize this one.
         self.has_chosen = True
         drawn = self.drawn(options)

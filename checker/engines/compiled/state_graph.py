@@ -69,11 +69,11 @@ class StateGraph:
         self.threads = Workers(options.workers)
         self.starmap = self.threads.starmap
         self.split = self.threads.split
-        # With several workers, the thread that stores new states needs its own view of the tables.
-        views = 2 if options.workers > 1 else 1
+        # With several workers, the thread that stores new states needs its own copy of the tables.
+        copies = 2 if options.workers > 1 else 1
         wide = options.fingerprint_bits == 128
         self.tables: Tables = (
-            tables_for(model, context.cache, memos, wide, views)
+            tables_for(model, context.cache, memos, wide, copies)
             if previous is None
             else previous.tables
         )

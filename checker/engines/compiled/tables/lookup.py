@@ -16,7 +16,7 @@ from roamcheck.native.extension import TableArrays, store_entries
 from .column import INITIAL_CAPACITY, Column
 
 
-class LookupView:
+class TrieCopy:
     """A copy of the trie as a hash table in an array, for the kernels.
 
     One batch of states is expanded while the successors of another are stored and checked. Each of
@@ -52,14 +52,14 @@ class LookupView:
 class LookupTrie:
     """Maps (node, value id) to a child node or, at the end of a path, to a result."""
 
-    def __init__(self, views: int) -> None:
-        """Create an empty trie with `views` array copies, each for one group of kernel calls."""
+    def __init__(self, copies: int) -> None:
+        """Create an empty trie and `copies` in arrays, one for each group of kernel calls."""
         self.entries: dict[int, int] = {}  # keyed by node << 32 | value
-        self.views = [LookupView() for _ in range(views)]
+        self.copies = [TrieCopy() for _ in range(copies)]
         # A bit mask of the values for which a predicate is known to hold at this node.
         self.holds = Column(np.uint64)  # by node
         self.holds.append(0)  # node 0 is unused, because the key 0 marks a free entry
-        self._new = array("q")  # flat (key, result) pairs that some view still lacks
+        self._new = array("q")  # flat (key, result) pairs that some copy still lacks
 
     def new_node(self) -> int:
         """Allocate a trie node and return its id."""
@@ -99,14 +99,14 @@ class LookupTrie:
         for key in [key for key, stored in self.entries.items() if stored == result]:
             del self.entries[key]
         # The array copies cannot delete entries, so empty them and queue every entry again.
-        self.views = [LookupView() for _ in self.views]
+        self.copies = [TrieCopy() for _ in self.copies]
         self._new = array("q", chain.from_iterable(self.entries.items()))
 
-    def sync(self, view: LookupView) -> None:
-        """Copy the queued entries to `view`, and empty the queue once every view has them."""
-        if view.synced < len(self._new):
-            view.update(self._new, len(self.entries))
-            if all(other.synced == len(self._new) for other in self.views):
+    def sync(self, copy: TrieCopy) -> None:
+        """Copy the queued entries to `copy`, and empty the queue once every copy has them."""
+        if copy.synced < len(self._new):
+            copy.update(self._new, len(self.entries))
+            if all(other.synced == len(self._new) for other in self.copies):
                 self._new = array("q")
-                for other in self.views:
+                for other in self.copies:
                     other.synced = 0

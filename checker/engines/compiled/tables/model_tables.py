@@ -12,27 +12,27 @@ from roamcheck.checker.engines.context import Cache
 from roamcheck.model.interface import Model
 from roamcheck.native.extension import TableArrays
 
-from .lookup import LookupView
+from .lookup import TrieCopy
 from .step_tables import StepTables
 from .value_table import Memos
 
-COMMIT_VIEW = 1  # the trie copy of the thread that stores and checks new states
+COMMIT_COPY = 1  # the trie copy of the thread that stores and checks new states
 
 
 class Tables(StepTables):
     """All memo tables of one model."""
 
-    def arrays(self, view: int = 0) -> TableArrays:
-        """Return the kernels' snapshot of the tables, valid until the next call for this view.
+    def arrays(self, copy: int = 0) -> TableArrays:
+        """Return the kernels' snapshot of the tables, valid until the next call for this copy.
 
-        `view` selects a copy of the trie: 0 for expansion, or COMMIT_VIEW. With one worker, both
+        `copy` is the trie's copy to use: 0 for expansion, or COMMIT_COPY. With one worker, both
         are the same copy.
         """
         with self.lock:
-            return self._arrays(self.lookup.views[view % len(self.lookup.views)])
+            return self._arrays(self.lookup.copies[copy % len(self.lookup.copies)])
 
-    def _arrays(self, view: LookupView) -> TableArrays:
-        """Return the tables as arrays, reusing the snapshot in `view` if nothing was added."""
+    def _arrays(self, copy: TrieCopy) -> TableArrays:
+        """Return the tables as arrays, reusing the snapshot in `copy` if nothing was added."""
         # The tables only grow, so equal lengths mean that the snapshot is current.
         size = (
             self.entry_count,
@@ -41,10 +41,10 @@ class Tables(StepTables):
             len(self.patches.items),
             len(self.checks.triggered.items),
         )
-        if view.arrays is not None and view.size == size:
-            return view.arrays
-        self.lookup.sync(view)
-        view.arrays = TableArrays(
+        if copy.arrays is not None and copy.size == size:
+            return copy.arrays
+        self.lookup.sync(copy)
+        copy.arrays = TableArrays(
             key=self.key.array,
             busy=self.busy.array,
             head=self.head.array,
@@ -55,8 +55,8 @@ class Tables(StepTables):
             disabled_steps=self.disabled_steps.array,
             gate_slots=self.gate_slots.array[: len(self.gate_slots.items)],
             holds=self.lookup.holds.array,
-            lookup=view.table,
-            shift=view.shift,
+            lookup=copy.table,
+            shift=copy.shift,
             selector=self.selector.array[: len(self.selector.items)],
             selector_node=self.selector_node.array,
             guard=self.guard.array,
@@ -78,8 +78,8 @@ class Tables(StepTables):
             check_slots=self.checks.slots.array,
             members=self.checks.members.array,
         )
-        view.size = size
-        return view.arrays
+        copy.size = size
+        return copy.arrays
 
     @property
     def entry_count(self) -> int:
@@ -87,13 +87,13 @@ class Tables(StepTables):
         return len(self.lookup.entries)
 
 
-def tables_for(model: Model, cache: Cache, memos: Memos | None, wide: bool, views: int) -> Tables:
+def tables_for(model: Model, cache: Cache, memos: Memos | None, wide: bool, copies: int) -> Tables:
     """Return the tables for `model`, reusing the previous search's if the model only gained steps.
 
     A model has one step for each outcome of an action. If a search finds more outcomes, the model
     is rebuilt with more steps. `cache` outlives that rebuild, and keeps the latest tables.
 
-    `wide` selects 128-bit fingerprints, and `views` is the number of array copies of the trie. New
+    `wide` selects 128-bit fingerprints, and `copies` is the number of array copies of the trie. New
     tables start from `memos`, the results of the Python engine if it began the search.
     """
     tables = cache.pop(Tables)
@@ -103,12 +103,12 @@ def tables_for(model: Model, cache: Cache, memos: Memos | None, wide: bool, view
         tables is not None
         and not tables.has_failed_outcome
         and len(tables.slots) == len(tables.values)  # no other code has interned values since
-        and (tables.width > 1, len(tables.lookup.views)) == (wide, views)
+        and (tables.width > 1, len(tables.lookup.copies)) == (wide, copies)
         and only_has_more_steps(model, tables.model)
     ):
         tables.widen(model)
     else:
-        tables = Tables(model, memos or Memos.empty(model), wide, views)
+        tables = Tables(model, memos or Memos.empty(model), wide, copies)
     return cache.put(tables)
 
 

@@ -40,13 +40,13 @@ class Causes(dict[int, Exception]):
 class InternedPatches(ValueTable):
     """The patches of one model, and the results of their appends and budget costs."""
 
-    def __init__(self, model: Model, memos: Memos, wide: bool, views: int) -> None:
+    def __init__(self, model: Model, memos: Memos, wide: bool, copies: int) -> None:
         """Create the tables, with no patches yet.
 
-        `wide` selects 128-bit fingerprints. `views` is the number of array copies of the trie.
+        `wide` selects 128-bit fingerprints. `copies` is the number of array copies of the trie.
         """
         super().__init__(model, memos, wide)
-        self.lookup = LookupTrie(views)
+        self.lookup = LookupTrie(copies)
         # By step: the first exception that it raised.
         self.causes = Causes()
         self._unchanged = (0,) * self.width  # the fingerprint change of a step that writes nothing

@@ -56,13 +56,13 @@ class StepTables(InternedPatches):
     in place of that id means that the step is disabled or raises.
     """
 
-    def __init__(self, model: Model, memos: Memos, wide: bool, views: int) -> None:
+    def __init__(self, model: Model, memos: Memos, wide: bool, copies: int) -> None:
         """Create the tables, which fill up as the kernels report missing entries.
 
-        `wide` selects 128-bit fingerprints instead of 64-bit ones. `views` is the number of array
+        `wide` selects 128-bit fingerprints instead of 64-bit ones. `copies` is the number of array
         copies of the trie: one for each thread that may update its copy while kernels read another.
         """
-        super().__init__(model, memos, wide, views)
+        super().__init__(model, memos, wide, copies)
         # By patch: the index of the first step that had it, the id of the received message or
         # -1, and the value id in each slot that it read.
         self.operands: dict[int, tuple[int, int, dict[Slot, int]]] = {}

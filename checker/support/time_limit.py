@@ -4,10 +4,10 @@ Every search already stops at a KeyboardInterrupt and keeps what it has found, s
 one. But an exception at an arbitrary instruction may skip a clean-up, which matters in a long test
 session. So the limit has two stages:
 
-1. From the deadline on, `check_interrupt` raises. Searches call (*poll*) it where their state is
-   consistent.
-2. If nothing polls, as in an import or a slow step, another thread *forces* the exception. It does
-   so until the work ends or polls, since the model may swallow the exception.
+1. From the deadline on, `check_interrupt` raises. Searches poll it where their state is consistent.
+2. If nothing polls, as in an import or a slow step, another thread raises the exception
+   asynchronously. It does so until the work ends or polls, since the model may swallow the
+   exception.
 
 Both stages work in any thread, but only in the main thread can they end a blocking call.
 """

@@ -1,7 +1,7 @@
 """Split a table of many columns into parts that fit a terminal, or the page of a paper.
 
-A table's first row has the titles. Its first columns, the *keys*, name a row, so each part repeats
-them. A cell may have several lines.
+A table's first row has the titles. Its first columns are keys: they name a row, so each part
+repeats them. A cell may have several lines.
 """
 
 from __future__ import annotations

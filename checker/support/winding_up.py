@@ -6,8 +6,8 @@ A failing run goes through two phases before it is reported. Each has a context 
   keeps its best run so far.
 * `confirming` replays the run to make the trace. Only a second signal interrupts it.
 
-Long loops notice a stop by calling (*polling*) `check_interrupt`. The innermost block decides
-whether that raises. The stop stays pending, and the first poll outside the blocks raises it.
+Long loops notice a stop by polling `check_interrupt`. The innermost block decides whether that
+raises. The stop stays pending, and the first poll outside the blocks raises it.
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from functools import cached_property
 from math import inf
 
-from roamcheck.checker.counterexamples.clues.investigation import Investigation, Subject
+from roamcheck.checker.counterexamples.clues.investigation import Affected, Investigation
 from roamcheck.checker.counterexamples.clues.values import Path, contains
 from roamcheck.checker.counterexamples.traces.fates import DELIVERED
 from roamcheck.checker.counterexamples.traces.trace import Trace
@@ -22,32 +22,32 @@ from .reconnect import ATTRIBUTES
 
 
 class EventInvestigation(Investigation):
-    def __init__(self, trace: Trace, subject: Subject | None) -> None:
+    def __init__(self, trace: Trace, affected: Affected | None) -> None:
         super().__init__(trace, NetworkHooks.of(getattr(trace.system, "network", None)).hides_file)
-        self.subject = subject
+        self.affected = affected
         self.world = next(value for value in self.vectors[-1] if isinstance(value, World))
 
     def keepers(self) -> Sequence[str]:
-        return [*dict(self.world.parents), *(self.subject[:1] if self.subject else ())]
+        return [*dict(self.world.parents), *(self.affected[:1] if self.affected else ())]
 
     @cached_property
     def other_subscribers(self) -> set[str]:
-        assert self.subject is not None
-        publisher = self.subject.event.partition("@")[2]
-        return {client.name for client in self.world.clients} - {self.subject.subscriber, publisher}
+        assert self.affected is not None
+        publisher = self.affected.event.partition("@")[2]
+        return {each.name for each in self.world.clients} - {self.affected.subscriber, publisher}
 
     def is_bookkeeping(self, path: Path) -> bool:
         return path[0].removeprefix(".") in ATTRIBUTES
 
     def overtaking(self) -> TrackedMessage | None:
-        """Return the message with which a later event first gets ahead of the subject.
+        """Return the message with which a later event first gets ahead of the affected one.
 
         The later event is followed back from the subscriber, to a node that had the two in order.
         The result is None if that node is the subscriber itself.
         """
-        if self.subject is None or not self.subject.overtaker:
+        if self.affected is None or not self.affected.overtaker:
             return None
-        node, event, _, later = self.subject
+        node, event, _, later = self.affected
         taken = [m for m in self.messages if m.fate == DELIVERED]
         copies = [m for m in taken if self.carries(m.payload) or contains(m.payload, later)]
         found: TrackedMessage | None = None
@@ -66,10 +66,10 @@ class EventInvestigation(Investigation):
 
     @cached_property
     def distances(self) -> dict[str, int]:
-        assert self.subject is not None
+        assert self.affected is not None
         links = [*self.world.parents, *((c.name, c.at) for c in self.world.clients)]
-        queue = [self.subject.subscriber]
-        distances = {self.subject.subscriber: 0}
+        queue = [self.affected.subscriber]
+        distances = {self.affected.subscriber: 0}
         for name in queue:  # the queue grows during the loop
             for other in (a if b == name else b for a, b in links if name in (a, b)):
                 if other is not None and other not in distances:

@@ -73,7 +73,7 @@ def paths(form: Form, references: References) -> dict[str, str]:
     for path, term in printer.walk():
         # A link is (LINK, record number). The walk meets each object first by its shortest path.
         if is_link(term) and printer.is_expanded(term):
-            printer.homes[term[1]] = path
+            printer.listed_at[term[1]] = path
     return {path.removeprefix("."): text for path, text in printer.leaves("", form[0], 0)}
 
 
@@ -104,14 +104,14 @@ def printable(text: str) -> str:
 class FormPrinter:
     """A formatter for the parts of one form.
 
-    `references` resolves the names of classes and constants. The *home* of a shared object is the
-    one path under which its parts are listed.
+    `references` resolves the names of classes and constants. The *canonical path* of a shared
+    object is the one path under which its parts are listed.
     """
 
     def __init__(self, form: Form, references: References) -> None:
         self.form = form
         self.references = references
-        self.homes: dict[int, str] = {}  # by record number: the path under which it is listed
+        self.listed_at: dict[int, str] = {}  # the canonical paths, by record number
         self.ancestors: list[Record] = []  # the records being formatted, to detect cycles
         self.remaining = MAX_OBJECTS  # how many more objects the current text may show
 
@@ -146,7 +146,7 @@ class FormPrinter:
         A shared object counts as a leaf if its parts are listed under another path.
         """
         record = self.follow(term)
-        if is_link(term) and self.homes.get(term[1], path) != path:
+        if is_link(term) and self.listed_at.get(term[1], path) != path:
             yield path, self.format(term)
         elif depth < MAX_DEPTH and self.is_expanded(term):
             # record[0] is the style and record[1] the class name. A generator or a nested object
@@ -187,7 +187,7 @@ class FormPrinter:
         style, _, content, _, _ = term
         parts = dict(self.children((TUPLE, content[1:]))) if style == SEQUENCE else {}
         if style == MAPPING:
-            printer = FormPrinter(self.form, self.references)  # labels do not depend on `homes`
+            printer = FormPrinter(self.form, self.references)  # labels ignore `listed_at`
             for key, item in zip(content[1::2], content[2::2], strict=True):
                 label = f"[{printer.format(key)}]"
                 # Different keys may print alike, so a repeated label gets a number.
@@ -224,8 +224,8 @@ class FormPrinter:
             member = thaw((term,), self.references)._name_
             return short_name(term[1]) + (f".{printable(member)}" if member else f"({term[2]})")
         # The object is listed elsewhere, so give its path.
-        if tag == LINK and term[1] in self.homes:
-            return f"<self{self.homes[term[1]]}>"
+        if tag == LINK and term[1] in self.listed_at:
+            return f"<self{self.listed_at[term[1]]}>"
         return self.nested_text(self.follow(term))
 
     def reference_text(self, name: str) -> str:

@@ -1,8 +1,8 @@
 """Find the lost messages that a counterexample needs, which are its first clues.
 
 A shortest counterexample may lose a message only because that takes fewer steps than to handle it.
-So the run is repeated with the message delivered. If it fails in the same way, the loss is
-*needless*.
+So the run is repeated with the message delivered. If it fails in the same way, the violation does
+not need that loss.
 
 Two losses may each suffice, so that neither seems needed while the other happens. Hence the losses
 are tried from the last to the first, and a needless one stays undone in all later tries. If the
@@ -80,7 +80,7 @@ def lost_in(case: Investigation, step: TraceStep) -> TrackedMessage:
 
 
 def loss_clue(case: Investigation, m: TrackedMessage) -> Clue:
-    is_missing = case.subject is not None and case.subject.is_missing and case.carries(m.payload)
+    is_missing = case.affected is not None and case.affected.is_missing and case.carries(m.payload)
     text = loss_text(m, "the event" if is_missing else case.message_text(m))
     return Clue("fate", m.ended_at or 0, text, case.cite_with_guard(senders(case, m)))
 

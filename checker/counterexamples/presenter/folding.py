@@ -1,12 +1,13 @@
 """Choose which steps of a long trace are shown, in the terminal and on web pages.
 
-Hidden steps are *folded*: replaced by a line that counts them. `rounds.py` first folds the rounds
-of periodic timers. If the text is still long, this module folds other repetitions, as in a trace
-that takes 256 moves to overflow a counter.
+As in an editor, hidden steps are *folded*: replaced by a line that counts them. `rounds.py` first
+folds the rounds of periodic timers. If the text is still long, this module folds other repetitions,
+as in a trace that takes 256 moves to overflow a counter.
 
 A random run interleaves its repetitions, so they have no period. Instead, steps are grouped by
-*shape*: their text without node names and numbers. Steps of a rare shape are shown by preference,
-since they are often moves or races. The first step of each common shape is preferred too.
+*template*, as in log parsing: their text without node names and numbers. Steps of a rare template
+are shown by preference, since they are often moves or races. The first step of each common template
+is preferred too.
 
 Only the display is affected. Files, JSON and `Trace.steps` have every step.
 """
@@ -26,16 +27,16 @@ from roamcheck.model.interface import StepKind
 
 # The screen rows for the steps of a folded trace. The rest of its report takes up to 50 more.
 STEP_ROWS = 42
-RARE = 3  # a shape is rare if at most this many steps have it
-# A shape is routine if at least this many steps' first lines have it. The number is high enough
+RARE = 3  # a template is rare if at most this many steps have it
+# A template is routine if at least this many steps' first lines have it. The number is high enough
 # that a few broadcasts do not reach it.
 ROUTINE = 16
 # In a very long trace, only this many steps at each end of a group of similar steps are described
-# in full. Each costs much if the nodes are large, but fewer steps would seem to have a rare shape.
+# in full. Each costs much if the nodes are large, but with fewer, templates would seem rare.
 KEPT_SIMILAR = RARE + 1
 KEPT_LINES = 5  # the lines kept at each end of a shortened step
 KEPT_WORDS = 24  # the words kept at each end of a shortened line
-# Matches the words of a shape. A change to 0 or 1 counts as a word, so that a step in which a
+# Matches the words of a template. A change to 0 or 1 counts as a word, so that a step in which a
 # counter wraps is rare. A partial word next to an ellipsis does not count.
 WORD = re.compile(r"(?<!…)\b[^\W\d]+\b(?!…)|[+−]|→ \(?[01]\b")
 
@@ -49,9 +50,9 @@ def thinned(items: Iterable[str], kept: int, gap: str) -> list[str]:
     seen: Counter[str] = Counter()
 
     def recurs(item: str) -> bool:
-        shape = re.sub(r"\d+", "0", item)
-        seen[shape] += 1
-        return seen[shape] > 2  # not 1: a change lists each field twice, as old and new
+        template = re.sub(r"\d+", "0", item)
+        seen[template] += 1
+        return seen[template] > 2  # not 1: a change lists each field twice, as old and new
 
     result: list[str] = []
     for is_list, group in groupby(items, recurs):
@@ -125,14 +126,14 @@ class Folding:
         self.texts = {k: lines for k, lines in enumerate(self.draft) if lines}
         names = trace.system.presenter.participants(trace)
 
-        def shape(text: str) -> frozenset[str]:
+        def template(text: str) -> frozenset[str]:
             return frozenset(WORD.findall(text)).difference(names)
 
-        by_shape: dict[frozenset[str], list[int]] = {}
+        by_template: dict[frozenset[str], list[int]] = {}
         for k, lines in self.texts.items():
-            by_shape.setdefault(shape(" ".join(lines)), []).append(k)
-        self.alike = [*by_shape.values()]
-        headlines = Counter(shape(lines[0]) for lines in self.texts.values())
+            by_template.setdefault(template(" ".join(lines)), []).append(k)
+        self.alike = [*by_template.values()]
+        headlines = Counter(template(lines[0]) for lines in self.texts.values())
         routine = sum(count for count in headlines.values() if count >= ROUTINE)
         self.is_repetitive = 2 * routine > len(self.texts)
 

@@ -1,6 +1,6 @@
 """Turn the steps of a network's trace into text that a user can read.
 
-Each step gets a *headline*, such as "b receives PING from a", and a line for each change that it
+Each step gets a headline, such as "b receives PING from a", and a line for each change that it
 makes. `NodePresenter` is the default, and works for any nodes. Rarely needed wording is imported
 only on use, so that small checks start quickly.
 """

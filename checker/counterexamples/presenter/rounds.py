@@ -1,8 +1,8 @@
 """Shorten a printed trace by hiding the routine steps of periodic timers, such as heartbeats.
 
 A step brings *news* if it is more than routine, as `traces/news.py` decides. Steps with news are
-shown. Each run of other steps becomes a *fold*: a summary of their net changes, so that a reader
-can still follow each node's state.
+shown. Each run of other steps is folded into a summary of their net changes, so that a reader can
+still follow each node's state.
 """
 
 from __future__ import annotations

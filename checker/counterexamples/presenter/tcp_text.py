@@ -1,7 +1,7 @@
 """Describe, for a printed trace, how each step opens, uses or ends tcp connections.
 
-Each node numbers its own *end* of a connection. The trace shows one number for both ends, the
-connection's *name*.
+Each node numbers its own end of a connection. The trace names the connection by one number for both
+ends.
 """
 
 from __future__ import annotations

@@ -9,6 +9,6 @@ became of it, such as delivered or lost. A *widened* model rounds its durations 
 step in which time passes. Real times are computed afterwards. An *item* is a timer, a message or a
 link request, and an *event* is any step other than a tick.
 
-Each node numbers its own *end* of a tcp connection. If two nodes have several live connections,
-each uses its own channel, called a *lane*.
+Each node numbers its own end of a tcp connection. If two nodes have several live connections, each
+uses its own channel, called a *lane*.
 """

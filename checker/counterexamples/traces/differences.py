@@ -1,9 +1,9 @@
 """Solve constraints of the form `time[b] >= time[a] + gap`, to give a trace's steps real times.
 
-A constraint may also add a multiple of an unknown *period*, the duration of the trace's repeating
-part. For a given period, Bellman-Ford finds the earliest integer solution, or a cycle of
-constraints that contradict each other. Summing that cycle's constraints shows which longer period,
-if any, would remove the contradiction.
+A constraint may also add a multiple of the unknown period with which the trace's cycle repeats. For
+a given period, Bellman-Ford finds the earliest integer solution, or a cycle of constraints that
+contradict each other. Summing that cycle's constraints shows which longer period, if any, would
+remove the contradiction.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Decide which steps of a timed trace are worth showing (*news*), and which are routine.
 
-Periodic timers cause *rounds* of similar steps. In those, a changing sequence number is routine,
-but a changing route metric is news. Names and types do not tell them apart. So a number is taken as
-routine (*counting*) if it:
+Periodic timers cause rounds of similar steps. In those, a changing sequence number is routine, but
+a changing route metric is news. Names and types do not tell them apart. So a number is taken as
+routine if it:
 
 * rises by the same amount in each round;
 * changes by the same amount at each firing of a periodic timer;
@@ -12,8 +12,8 @@ routine (*counting*) if it:
 Any other change to a node, to a link's messages or to a property's truth is news. So is a new
 message that its receiver ignores, which may be the bug.
 
-Moves and faults divide the trace into *phases*. If a change keeps recurring within a phase, only
-its first and last occurrence are news. Mistaking routine for news only makes a trace longer.
+If a change keeps recurring in one phase of the trace, between two moves or faults, only its first
+and last occurrence are news. Mistaking routine for news only makes a trace longer.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ def find_news(trace: Trace, truths: Truths) -> News:
     flips = truth_changes(trace, {change.step for change in changes}, truths)
     steps = {s.number for s in trace.steps if not is_tick(s.step) and not may_be_routine(s)}
     recurring = []
-    for alike in rounds.alike([*rounds.without_counting(changes), *flips]):
+    for alike in rounds.alike([*rounds.without_routine(changes), *flips]):
         between = alike[1:-1] if len(alike) > MIN_ROUNDS else []
         steps.update(change.step for change in {*alike} - {*between})
         recurring += between
@@ -107,7 +107,7 @@ def phases(trace: Trace) -> list[int]:
 
 
 class Rounds:
-    """The phases and timer firings of a trace, with rules that tell which numbers are counting."""
+    """The phases and timer firings of a trace, with rules that tell which numbers are routine."""
 
     def __init__(self, trace: Trace) -> None:
         self.phase = phases(trace)
@@ -125,12 +125,12 @@ class Rounds:
         """Group the occurrences of the same change in the same phase."""
         return grouped(changes, lambda c: (self.phase[c.step], c.place, c.old, c.new))
 
-    def without_counting(self, changes: Iterable[ValueChange]) -> Iterator[ValueChange]:
+    def without_routine(self, changes: Iterable[ValueChange]) -> Iterator[ValueChange]:
         for history in grouped(changes, lambda change: change.place):
             is_number = history[0].place.position is not None
             rules = (self.rises, self.aging, self.stamps, self.back_offs) if is_number else ()
-            counting = {change for rule in rules for change in rule(history)}
-            yield from (change for change in history if change not in counting)
+            routine = {change for rule in rules for change in rule(history)}
+            yield from (change for change in history if change not in routine)
 
     def rises(self, history: Sequence[ValueChange]) -> Iterator[ValueChange]:
         """Yield the periodic, equal rises in one number's `history`, which are routine.
@@ -347,7 +347,7 @@ def steps_with_new_messages(trace: Trace, rounds: Rounds) -> Iterator[int]:
             latest[place] = index, text
             for change in text_changes(message.sent_at, place, old, text):
                 endings[change] = message.ended_at
-        for first, *_ in rounds.alike(rounds.without_counting(endings)):
+        for first, *_ in rounds.alike(rounds.without_routine(endings)):
             sent, ended = first.step, endings[first]
             if ended is not None and ended > start:
                 yield ended

@@ -1,8 +1,7 @@
 """Find the critical step of a counterexample, after which the violation is unavoidable.
 
-A bounded search tells whether some execution from a state can still *succeed*, that is, satisfy the
-property. In doubt, it assumes that success is possible, so a violation is never called unavoidable
-by mistake.
+A bounded search tells whether some execution from a state can still satisfy the property. In doubt,
+it assumes that success is possible, so a violation is never called unavoidable by mistake.
 """
 
 from __future__ import annotations

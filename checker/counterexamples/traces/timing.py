@@ -11,7 +11,7 @@ ticks are dropped, and each event gets a time. The times must respect the exact 
 * If the execution ends in a cycle, its times repeat with a positive period.
 
 Each rule bounds the difference of two times. But the solver must guess whether a released item was
-overdue. It first makes the *choice* that the ticks suggest, and reverses it only if that leads to a
+overdue. It first makes the choice that the ticks suggest, and reverses it only if that leads to a
 contradiction. If no duration was rounded, the first choice is always right.
 """
 

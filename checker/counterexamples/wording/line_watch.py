@@ -2,13 +2,13 @@
 
 A change such as `self.sessions.pop(key)` cannot be intercepted, and aliases defeat reading the
 source. So the node's handler is run again under `sys.settrace`. At each new line of the user's
-code, the tracer takes a *picture*: a record of all values that the node holds. Any difference from
-the previous picture is attributed to the previous line, even if a library that the line called made
+code, the tracer records the node's contents: all values that the node holds. Any difference from
+the previous record is attributed to the previous line, even if a library that the line called made
 it.
 
-A picture holds the addresses of objects, since a reference could delay a finalizer and so change
-what the handler does. Taking a picture runs none of the user's code, but is far too slow for use
-during a search.
+The record holds the addresses of objects, since a reference could delay a finalizer and so change
+what the handler does. Reading the contents runs none of the user's code, but is far too slow for
+use during a search.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from roamcheck.nodes.values.identity import SCALARS, attributes
 
 from .changes import SourceLine
 
-MAX_PARTS = 500_000  # the most values in all pictures of one call; so many take about a second
+MAX_PARTS = 500_000  # the most values that are read during one call; so many take about a second
 MAX_PATHS = 4  # the most paths under which one object is watched; this also ends cycles
 # The attributes of asyncio's events and locks that a trace shows. The other attributes list
 # waiters.
@@ -39,7 +39,7 @@ ANY_KEY = "[…]"
 
 address = object.__hash__  # used in place of `id`, which a model may replace with a stub
 # Maps the path and address of each object to the `mark` of each of its items or attributes.
-Picture = dict[tuple[str, int], dict[str, object]]
+Contents = dict[tuple[str, int], dict[str, object]]
 
 
 class LineWatch:
@@ -52,7 +52,7 @@ class LineWatch:
         self.node = node
         self.changes: list[tuple[str, SourceLine]] = []  # (path, line), in the order of execution
         self.running: SourceLine | None = None  # the user's innermost line, if any is on the stack
-        self.picture: Picture = {}
+        self.contents: Contents = {}
         self.budget = MAX_PARTS
         self.is_users: dict[CodeType, bool] = {}
         self.origins: dict[type, Origin] = {}
@@ -107,11 +107,11 @@ class LineWatch:
         return None
 
     def compare(self) -> None:
-        before = self.picture
-        self.picture = self.take_picture()
+        before = self.contents
+        self.contents = self.read_contents()
         if self.running is None:
             return
-        for (path, holder), marks in self.picture.items():
+        for (path, holder), marks in self.contents.items():
             old = before.get((path, holder), marks)
             if marks != old:
                 labels = (each for each in old | marks if old.get(each) != marks.get(each))
@@ -120,15 +120,15 @@ class LineWatch:
                 )
 
     def roots(self) -> Iterator[tuple[str, object, dict[str, Any]]]:
-        """Yield (path, object, attributes by label) for each object at which a picture starts."""
+        """Yield (path, object, attributes by label) for each object at which the walk starts."""
         yield "", self.node, labelled_attributes(self.node)
 
-    def take_picture(self) -> Picture:
-        picture: Picture = {}
+    def read_contents(self) -> Contents:
+        contents: Contents = {}
         visits: Counter[int] = Counter()
         queue = [(path, holder, parts, False) for path, holder, parts in self.roots()]
         for path, holder, parts, is_in_library in queue:  # the queue grows during the loop
-            known = picture[path, address(holder)] = {}
+            known = contents[path, address(holder)] = {}
             self.budget -= len(parts) + 1
             for label, part in parts.items():
                 known[label] = mark(part)
@@ -140,7 +140,7 @@ class LineWatch:
                 # to each other.
                 if not (is_foreign and is_in_library) and (inner := self.parts(part)) is not None:
                     queue.append((path + label, part, inner, is_foreign or is_in_library))
-        return picture
+        return contents
 
     def origin(self, value: object) -> Origin:
         kind = type(value)

@@ -1,13 +1,13 @@
 """Describe how a step changed the attributes of a node, for the lines of a trace.
 
 The node's old and new states are separate copies, which do not record which object became which. So
-both are walked together. An object's home is the attribute path at which the walk first meets it.
-Objects with the same home count as the same.
+both are walked together. An object's canonical path is the attribute path at which the walk first
+meets it. Objects with the same canonical path count as the same.
 
-A *shared* object has several paths, such as `peers['a']` and `leader`. Any of them would be a
-correct home, since changes to the others are reported too. To pick the most natural path, shared
-objects are visited last. A dict entry is preferred, since a dict tends to own its values. Next
-comes an attribute, and then a list item, whose position may shift.
+An object may be shared by several paths, such as `peers['a']` and `leader`. Any of them could be
+the canonical one, since changes to the others are reported too. To pick the most natural path,
+shared objects are visited last. A dict entry is preferred, since a dict tends to own its values.
+Next comes an attribute, and then a list item, whose position may shift.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from .readable import ReadablePrinter, printer_of, running_timers
 from .shortening import abridged
 
 ABSENT = object()
-# A shared object's home is in the holder with the lowest rank: a dict before an object.
+# A shared object's canonical path is in the holder with the lowest rank: a dict before an object.
 RANKS = {MAPPING: 1, OBJECT: 2}
 LAST_RANK = 3
 MAX_ADDED = 400  # the most characters shown of a value that a step adds or removes
@@ -62,8 +62,8 @@ class Side:
     def is_shared(self, term: Term) -> bool:
         return is_link(term) and self.referrers[term[1]] > 1
 
-    def home(self, term: Term) -> str | None:
-        return self.printer.homes.get(term[1]) if is_link(term) else None
+    def path_of(self, term: Term) -> str | None:
+        return self.printer.listed_at.get(term[1]) if is_link(term) else None
 
     def is_mutable(self, term: Term) -> bool:
         """Return whether this is an object or dict that can change in place."""
@@ -85,10 +85,10 @@ class ObjectDiff:
         # A heap of the pairs of values to compare: (rank, depth, position, path, is_covered, old,
         # new). `is_covered` means that the output line of an enclosing value includes this pair.
         self.queue: list[tuple[int, int, Position, str, bool, Term, Term]] = []
-        self.matched: set[str] = set()  # the homes of the objects that are in both states
+        self.matched: set[str] = set()  # canonical paths of the objects in both states
 
     def lines(self) -> Iterator[str]:
-        # Finish the walk first, since the text of a value refers to shared objects by their homes.
+        # Finish the walk first, since a value's text names shared objects by canonical path.
         for _, path, old, new in sorted(self.walk(), key=lambda entry: entry[0]):
             name = path.removeprefix(".")
             if old is ABSENT:
@@ -107,21 +107,21 @@ class ObjectDiff:
                         break
 
     def walk(self) -> Iterator[tuple[Position, str, Term, Term]]:
-        """Give each object its home, and yield the pairs of values to compare as a whole."""
+        """Give each object its canonical path, and yield the pairs of values to compare whole."""
         self.enter((), "", False, self.before.printer.form[0], self.after.printer.form[0])
         while self.queue:
             _, depth, position, path, is_covered, old, new = heappop(self.queue)
-            home = self.before.home(old)
-            if home is not None and home == self.after.home(new) and home in self.matched:
+            listed = self.before.path_of(old)
+            if listed is not None and listed == self.after.path_of(new) and listed in self.matched:
                 continue
             if depth < MAX_DEPTH and self.is_same_object(path, old, new):
                 self.enter(position, path, False, old, new)
                 continue
             if not is_covered:
                 yield position, path, old, new
-            if self.before.home(old) is None and self.before.style(old) and depth < MAX_DEPTH:
+            if self.before.path_of(old) is None and self.before.style(old) and depth < MAX_DEPTH:
                 self.enter(position, path, True, old, ABSENT)
-            if self.after.home(new) is None and self.after.style(new) and depth < MAX_DEPTH:
+            if self.after.path_of(new) is None and self.after.style(new) and depth < MAX_DEPTH:
                 self.enter(position, path, True, ABSENT, new)
 
     def is_same_object(self, path: str, old: Term, new: Term) -> bool:
@@ -130,7 +130,7 @@ class ObjectDiff:
         style = before.style(old)
         if style is None or style != after.style(new):
             return False
-        if before.home(old) is not None or after.home(new) is not None:
+        if before.path_of(old) is not None or after.path_of(new) is not None:
             return False
         was, now = before.printer.follow(old), after.printer.follow(new)
         if style != TUPLE and was[1] != now[1]:  # the classes
@@ -159,10 +159,10 @@ class ObjectDiff:
         )
 
     def enter(self, position: Position, path: str, is_covered: bool, old: Term, new: Term) -> None:
-        """Make `path` the home of the objects, and queue their parts."""
+        """Make `path` the canonical path of the objects, and queue their parts."""
         for side, term in ((self.before, old), (self.after, new)):
             if is_link(term) and side.is_mutable(term):
-                side.printer.homes[term[1]] = path
+                side.printer.listed_at[term[1]] = path
         if not is_covered:
             self.matched.add(path)
         was, now = self.before.parts(old), self.after.parts(new)

@@ -124,15 +124,15 @@ class ReadablePrinter(FormPrinter):
     def format_at(self, path: str, term: Term) -> str:
         """Return the text of `term`, which is the value at the attribute path `path`.
 
-        A shared object whose home is elsewhere is shown as the path of that home.
+        A shared object whose canonical path is elsewhere is shown as that path.
         """
         self.path = path
         self.printed = set()
         return self.format(term)
 
     def text(self, term: Term) -> str:
-        home = self.homes.get(term[1]) if is_link(term) else None
-        if home and self.path in prefixes(home) and term[1] not in self.printed:
+        canonical = self.listed_at.get(term[1]) if is_link(term) else None
+        if canonical and self.path in prefixes(canonical) and term[1] not in self.printed:
             self.printed.add(term[1])
             return self.nested_text(self.follow(term))
         return super().text(term)
@@ -274,7 +274,7 @@ def node_attributes(node: Snapshot) -> dict[str, str]:
     for path, term in printer.walk():
         record = printer.follow(term)
         if is_link(term) and record[0] == OBJECT and not printer.is_value(record):
-            printer.homes[term[1]] = path
+            printer.listed_at[term[1]] = path
     texts = {
         label.removeprefix("."): printer.format_at(label, term)
         for label, term in printer.children(printer.form[0])

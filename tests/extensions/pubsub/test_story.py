@@ -8,7 +8,7 @@ from roamcheck import check, pubsub
 from roamcheck.app.pages.export import view_of
 from roamcheck.app.pages.sweeps.topology import topology_strip
 from roamcheck.checker.counterexamples.clues import fates
-from roamcheck.checker.counterexamples.clues.investigation import Subject
+from roamcheck.checker.counterexamples.clues.investigation import Affected
 from roamcheck.checker.counterexamples.presenter.export import format_step, mermaid
 from roamcheck.checker.families.networks.findings import moves_of
 from roamcheck.pubsub.story import EventInvestigation, story
@@ -168,7 +168,7 @@ def test_the_verdict_states_the_bounds_on_moves_and_events(moves, events):
 
 def test_bisection_finds_the_same_step_but_claims_no_unbroken_stay(monkeypatch):
     trace = trace_of(pubsub.model(Local, Hoarder), "no_loss", brokers=1, moves=0)
-    case = EventInvestigation(trace, Subject("s1", "e1:a@b1", is_missing=True))
+    case = EventInvestigation(trace, Affected("s1", "e1:a@b1", is_missing=True))
     [exact] = fates.event_fates(case)
     monkeypatch.setattr(fates, "VERY_LONG", 0)
     text = "s1 puts the event in `kept`, and has it there at the end"

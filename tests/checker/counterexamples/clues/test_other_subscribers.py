@@ -7,7 +7,7 @@ import pytest
 
 from roamcheck import check, variant
 from roamcheck.checker.counterexamples.clues.fates import containers_with
-from roamcheck.checker.counterexamples.clues.investigation import Subject
+from roamcheck.checker.counterexamples.clues.investigation import Affected
 from roamcheck.spec.repaired import mftr_alg2_events
 from roamcheck.spec.rules import Reaction
 
@@ -60,6 +60,6 @@ class Session:
     ],
 )
 def test_only_a_copy_for_the_subscriber_counts(store, owner):
-    case = SimpleNamespace(subject=Subject("s2", "e1", True), other_subscribers={"s1"})
+    case = SimpleNamespace(affected=Affected("s2", "e1", True), other_subscribers={"s1"})
     node = SimpleNamespace(last="s1", store=store(owner))
     assert bool([*containers_with(case, node)]) == (owner == "s2")

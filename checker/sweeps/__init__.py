@@ -1,5 +1,8 @@
 """Runs the jobs of a sweep, on Spark or locally, and stores a Parquet row for each.
 
+This is a parameter sweep, run as a bag of independent tasks. Ours is resumable: it keys each job by
+a hash of its inputs, and runs only the jobs that have no result yet.
+
     plans/     options → jobs, and one job → one row
     runners/   jobs → tasks → waves, on Spark or in local processes
     stores/    rows → files, and files → rows
@@ -11,7 +14,7 @@ follows one seed through the four folders. They share these words:
 
 * A *configuration* is one combination of the swept settings. A row's `number` identifies it.
 * A *job* is one independent check, random run or shrinking, and adds one row. A retry adds another
-  row. One of them counts, and the others are *superseded*.
+  row. One of them counts, and supersedes the others.
 * An *exploration* is the exhaustive check of a configuration.
 * A *finding* is a failed run, shrunk to a small counterexample.
 * A *base* is the protocol that a variant or mutant changes.

@@ -1,5 +1,9 @@
 """Prove from a routing protocol's code that next hops form no cycle, in a network of any size.
 
+This is the usual proof of loop freedom for AODV or Babel: a ranking function falls along every
+route. Ours guesses the ranking function from random runs, infers the supporting invariants by
+weakening refuted candidates (compare Houdini), and reads the handlers by concolic execution.
+
 A search covers only a few nodes, but a 6-bit hop count may overflow only with 65 nodes. So this
 package looks at one node at a time, for all values of its numbers. Begin at `proving.prove_model`.
 
@@ -39,12 +43,11 @@ exception counts only if it arises on plain values too, and outside the prover's
 
 `premises.py` lists the keywords, hooks and moves that this covers. Any other prevents a proof.
 
-A *shape* is a state or message without its integers and node names
-(`shapes.py`). Each event runs on each shape, for each way in which their names can coincide.
-A table of neighbours has unboundedly many shapes, so a step is left out if it names more than
-`peers` other nodes. Names that all nodes know do not count, but those that an injected message or a
-restart may bring always do. If no step was left out, the property is proved. Otherwise it holds
-until an omitted step occurs.
+A *shape* is a state or message without its integers and node names (`shapes.py`). Each event runs
+on each shape, for each way in which their names can coincide. A table of neighbours has unboundedly
+many shapes, so a step is left out if it names more than `peers` other nodes. Names that all nodes
+know do not count, but those that an injected message or a restart may bring always do. If no step
+was left out, the property is proved. Otherwise it holds until an omitted step occurs.
 
 Why are all paths of a handler covered?
 ---------------------------------------

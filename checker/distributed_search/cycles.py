@@ -1,6 +1,6 @@
 """Find cycles in the state graph after a search on Spark, to check that a protocol terminates.
 
-The search stores no edges. It stores only the distinct *changes* that steps make, such as "node A
+The search stores no edges. It stores only the distinct changes that steps make, such as "node A
 goes from value x to value y". A cycle returns to its first state, so each of its changes must be
 undone. Most changes can never be undone, and are ruled out.
 

@@ -1,9 +1,9 @@
 """Compute the successors of states in one executor process of the search on Spark.
 
-The compiled engine (`checker/engines/compiled/`) does the work, in native functions (*kernels*).
-Each successor is then sent to the Spark partition that owns it, since only that partition knows
-whether it is new. To send less, a task caches the fingerprints of the states that it has sent. The
-cache may forget an entry, which only costs a duplicate.
+The compiled engine (`checker/engines/compiled/`) does the work, in native kernels. Each successor
+is then sent to the Spark partition that owns it, since only that partition knows whether it is new.
+To send less, a task caches the fingerprints of the states that it has sent. The cache may forget an
+entry, which only costs a duplicate.
 
 The model and the memoized results of steps are kept between tasks.
 """
@@ -75,7 +75,7 @@ class Expander:
             [model.semantics.has_move_budget and step.kind.is_node_step for step in model.steps],
             np.uint8,
         )
-        # Maps a process-local hash of a step's effect (a *firing*) to the effect's ID and content.
+        # Maps the process-local `firing_hash` of a step's effect to the effect's ID and content.
         self._change_by_firing: dict[int, tuple[int, Change]] = {}
         self.start_task(known_changes=(), violated=(), estimated_states=0)
 
@@ -263,7 +263,7 @@ class Expander:
         """Record how some successors differ from their parents, for cycle detection.
 
         `indices` selects the successors in `search.candidates`, and `origin` their parents in
-        `batch`. Each difference is cached under a hash of the step's effect (a *firing*). A
+        `batch`. Each difference is cached under `firing_hash`, a hash of the step's effect. A
         successor is built only on a cache miss.
         """
         candidates = self.search.candidates

@@ -3,7 +3,7 @@
 Each state has an integer *label*: `parent label * number of steps + step index`. The label encodes
 the path to the state, so no parent pointers are stored. Sorting a level by label gives the order of
 a sequential search. So the counterexamples do not depend on the number of partitions. If labels
-would overflow, the level is renumbered 0, 1, 2... (its *ranks*).
+would overflow, each is replaced by its rank in the level: 0, 1, 2...
 
 After each level, the executors report the new values that they have seen, such as states of nodes.
 The driver gives each value an ID that all processes share.

@@ -2,7 +2,7 @@
 
 The search already keeps a frozen copy of each mutable object, made of nested tuples. This copy, the
 object's *form*, is sent as it is. The receiver rebuilds the object from it, and verifies the result
-against a hash (*digest*).
+against a digest.
 
 Immutable values are left to `codec.py`, which encodes them as terms.
 """

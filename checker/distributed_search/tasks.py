@@ -5,8 +5,8 @@
 * `merge` drops the successors that were visited before, and writes the others as the next frontier.
 * `scan` finds the edges that may lie on a cycle, after the search.
 
-An `expand` task also makes a *report* of its counts and violations. Spark may run a task twice, so
-the report is shuffled with the successors: both then come from the same attempt.
+An `expand` task also reports its counts and violations. Spark may run a task twice, so the report
+is shuffled with the successors: both then come from the same attempt.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Hold a user's own network graph, and find the subgraphs to which a failing run may be shrunk.
 
-The user must recognize such a subgraph, so it has only real nodes and links,
-under their real names. It must not cause new failures either. So it keeps the `required` nodes,
-such as a root, and any two of its nodes that were connected stay connected.
+The user must recognize such a subgraph, so it has only real nodes and links, under their real
+names. It must not cause new failures either. So it keeps the `required` nodes, such as a root, and
+any two of its nodes that were connected stay connected.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Give the model's nodes the clock values that real nodes have logged, to validate the logs.
 
 A real node that stores `time.monotonic()` may log 8123.40172, which no simulated clock would show.
-So here a node's third call of a clock returns the third value (*reading*) in its log.
+So here a node's third call of a clock returns the third clock reading in its log.
 
 Each node's state counts its readings so far. So a step still depends only on the state, and the
 search may memoize and backtrack.

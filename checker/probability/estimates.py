@@ -1,8 +1,7 @@
 """Compute bounds on the probability that a property is violated, from a partly explored graph.
 
 The lower bound assumes that no unexplored state leads to a violation, and the upper bound that all
-do. A *process* is the graph as a Markov decision process. An *objective* expresses a property as
-sets of states to reach or to avoid.
+do. An `Objective` expresses a property as sets of states to reach or to avoid.
 """
 
 from __future__ import annotations

@@ -6,8 +6,8 @@ minimize, we maximize the negation.)
 
 An upper bound must show that no policy is better. Rounding can hide a tiny gain, which may be
 collected 1e18 times before the SCC is left. So each visit to a state with several choices earns a
-tiny *bonus*. We improve the policy until its value, with bonuses, beats every other choice by more
-than the rounding error. That value is an upper bound.
+tiny bonus reward. We improve the policy until its value, with bonuses, beats every other choice by
+more than the rounding error. That value is an upper bound.
 
 The bonuses must be well above the rounding error, yet add up to less than the tolerance. So we use
 decimals with enough digits, which also avoids underflow.

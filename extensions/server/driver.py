@@ -218,9 +218,8 @@ class Driver:
     async def apply_random(self, options: Sequence[RuntimeMove]) -> bool:
         """Apply one of `options`, chosen at random. Return whether any move took place.
 
-        An *injection* is a move that only hands a node a message or an application action.
-        Injections may happen together: if one is chosen, each other node's injection joins it with
-        probability 1/2.
+        Moves that only inject a message or an application action may happen together. If one is
+        chosen, each other node that has one joins in with probability 1/2.
         """
         # Choose a group first, then a move in it. Faults that count against the same limit form one
         # group, so that a fault with many possible targets is not chosen more often.

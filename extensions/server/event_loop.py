@@ -6,7 +6,7 @@ takes one event from each link in turn. A handler may *defer* a message, which t
 inbox and is tried again in the next round.
 
 In a test run, the driver injects faults and changes links. Meanwhile the node is paused, and its
-input accumulates. *Timed mode* means that the model declares a `latency`.
+input accumulates.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ def line_codec(config: NodeConfig) -> LineCodec:
 
 
 class Timers:
-    """A node's timers, by name. An expired timer stays *due* until the node has handled it.
+    """A node's timers, by name. An expired timer stays due until the node has handled it.
 
     A timer becomes *idle* if the node defers or ignores its timeout. It stays idle until the node's
     next step, and does not keep the run going.
@@ -254,7 +254,8 @@ class NodeLoop(ABC):
     def apply(self, effects: StepOutput | None, since: float | None = None) -> bool:
         """Send and log a handler's effects. Return False if `effects` is None, meaning no step.
 
-        In timed mode, the timers that the handler starts count from `since`, by default from now.
+        With a `latency`, the timers that the handler starts count from `since`, by default from
+        now.
         """
         if effects is None:
             return False
@@ -410,7 +411,7 @@ class NodeLoop(ABC):
     def reset_peer_timer(self, other: str) -> None:
         """Cancel the timer named after the peer `other`, so that `update_timers` restarts it.
 
-        This happens on each message to or from that peer, except in timed mode.
+        This happens on each message to or from that peer, unless the model has a `latency`.
         """
         if other in self.timers.running and other != self.name and not self.latency:
             self.timers.cancel(other)
@@ -418,8 +419,8 @@ class NodeLoop(ABC):
     def fire_timer(self, name: str) -> None:
         """Call the node's `timeout` handler for the expired timer `name`.
 
-        In timed mode, a deferred timeout stays pending. Also, new timers normally count from this
-        timer's deadline, so that periodic timers do not drift.
+        With a `latency`, a deferred timeout stays pending. Also, new timers normally count from
+        this timer's deadline, so that periodic timers do not drift.
         """
         deadline = self.timers.due[name]
         effects = self.node.fire_timer(self.rng.choice, name)

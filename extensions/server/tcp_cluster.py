@@ -1,7 +1,7 @@
 """Apply a test run's moves, faults and link requests to running nodes with `transport="tcp"`.
 
 This code runs in the driver, the process that directs the run. The driver also decides when each
-node *notices* that a connection has ended, that is, when the node gets `link_down`.
+node notices that a connection has ended, that is, when the node gets `link_down`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Render the part of an HTML report that shows where two protocols get different verdicts.
 
-A configuration is *fixed* if only the base protocol violates a property, and *broken* if only the
-other protocol does.
+It lists the configurations in which only the base protocol violates a property (fixed), and those
+in which only the other protocol does (broken).
 """
 
 from __future__ import annotations

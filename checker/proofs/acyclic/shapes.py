@@ -1,9 +1,8 @@
 """Split a node's state or a message into its shape, integers and node names, and rebuild it.
 
 For example, `{"n07": (4, True)}` has the shape "a dict from name 0 to an integer and True". The
-proof that routes form no loops treats each shape separately. A protocol has few shapes, so
-the user need declare no types. A shape also shows invariants such as "the next hop is in the
-table".
+proof that routes form no loops treats each shape separately. A protocol has few shapes, so the user
+need declare no types. A shape also shows invariants such as "the next hop is in the table".
 """
 
 from __future__ import annotations

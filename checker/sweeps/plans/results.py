@@ -2,7 +2,7 @@
 
 A configuration has one exploration, and a random search for each seed. A small sweep lists every
 random search. That would take gigabytes in a large sweep, which counts them and lists only the
-*notable* ones: first errors and shortest traces, for example. The folders `jobs/` and `violations/`
+notable ones: first errors and shortest traces, for example. The folders `jobs/` and `violations/`
 are complete either way.
 """
 

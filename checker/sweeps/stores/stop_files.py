@@ -1,9 +1,9 @@
 """Passes the driver's Ctrl-C on to Spark tasks, so that they can store a violation before they end.
 
 Spark can only kill a task, so the signal goes through files in the results folder. A task creates a
-*marker* file when one of its jobs begins to shrink a counterexample, and removes it once its rows
-are stored. On Ctrl-C, the driver creates the *stop file*, and waits for the markers to disappear.
-Only a task with a marker polls for the stop file.
+marker file when one of its jobs begins to shrink a counterexample, and removes it once its rows are
+stored. On Ctrl-C, the driver creates a stop file, and waits for the markers to disappear. Only a
+task with a marker polls for the stop file.
 
 If a file cannot be written, the task is simply killed. Without Spark, `StopRelay` does this job.
 """

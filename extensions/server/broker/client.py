@@ -1,8 +1,8 @@
 """The asyncio client with which an application publishes and subscribes at our brokers.
 
-Its operations follow Salvador, Lafuente and Larrea's 2012 paper (PF12). A subscription is a
-*filter* on an event's attributes. To learn whether all brokers have its filters, the client sends a
-probe, and awaits their combined echo.
+Its operations follow Salvador, Lafuente and Larrea's 2012 paper (PF12). A subscription is a filter
+on an event's attributes. To learn whether all brokers have its filters, the client sends a probe,
+and awaits their combined echo.
 """
 
 from __future__ import annotations

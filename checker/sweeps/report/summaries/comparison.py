@@ -1,6 +1,6 @@
 """Compares two protocols in a sweep's results: which properties did the second fix or break?
 
-A *pair* is two configurations that differ only in the protocol.
+It pairs the configurations that differ only in the protocol.
 """
 
 from __future__ import annotations

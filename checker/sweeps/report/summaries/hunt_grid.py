@@ -1,7 +1,6 @@
-"""Merges the cells of a hunt's *grid*, so that its report says each thing once.
+"""Merges a hunt's results over a grid of workloads, so that its report says each thing once.
 
-A hunt is a grid if it varies the workload. Only the table of `wording/hunt_rates.py` and the JSON
-keep the cells apart.
+Only the table of `wording/hunt_rates.py` and the JSON keep the workloads apart.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Lists the configurations that one protocol fixes or breaks, compared with another protocol.
 
 The terminal report and the HTML page both show these lists. Changes in optional properties are
-listed separately, since only *required* properties decide whether a sweep passes.
+listed separately, since only required properties decide whether a sweep passes.
 """
 
 from __future__ import annotations

@@ -18,7 +18,7 @@ These terms are used throughout:
 * The *kernel* holds a program's sockets, and exchanges *segments* with other nodes' kernels. A
   *dial* is an attempt to connect.
 * A *request* is a `Close`, or a `Post` of a connectionless segment, such as a dial or a datagram.
-  It waits in the slot "links of NODE" until a "relink" step *serves* it.
+  It waits in the slot "links of NODE" until a "relink" step serves it.
 * A *job* is a call that went to an executor. It gets no thread, but runs as a step of its own.
 * A program's *history* is its inputs so far. Coroutines cannot be copied, so a *copy* of a program
   is made by replaying its history. `COPIES` keeps each copy alive until freeing it can affect no

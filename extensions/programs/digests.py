@@ -1,7 +1,7 @@
 """Compute the hashes by which a stored trace identifies the states of an asyncio program.
 
 The search represents a state as a *form*: a tuple with one `Record` per object. A form names the
-classes and fields of our event loop, sockets and disk (the *runtime*). If trace files stored the
+classes and fields of our runtime: the event loop, sockets and disk. If trace files stored the
 form's hash, renaming any of those would break the files. So they store hashes of two summaries:
 
 * The portable summary covers the program's attributes, and is the same in every version of Python.

@@ -1,7 +1,7 @@
 """Detect real behaviour of asyncio programs that a search left out, so the verdict can list it.
 
-Such an omission is a *gap*: a verdict of `holds` says nothing about it. A list of every gap would
-go unread, so the functions here record only the gaps that a program actually meets:
+A verdict of `holds` says nothing about such a gap in the search. A list of every gap would go
+unread, so the functions here record only the gaps that a program actually meets:
 
 * The model never garbage-collects an unreferenced task.
 * It may try only one iteration order of a set.

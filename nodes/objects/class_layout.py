@@ -28,7 +28,7 @@ lazy from .library_adapters import HASH, LIBRARY_ADAPTERS, SEED_SEQUENCE, pickle
 # The checker's own subclasses, which are frozen as the built-in types that they stand for.
 SUBSTITUTES: dict[type, type] = {ExactTuple: tuple, **PLAIN_SETS}
 CACHED_HASH = "_attrs_cached_hash"  # depends on the hash seed; attrs recomputes it if it is None
-TWIN_OF = "_twin_of"  # if a check has subclassed a class, this attribute names the original
+ORIGINAL_CLASS = "_twin_of"  # if a check has subclassed a class, this attribute names the original
 # Instances of these types count as code, and a state refers to them by name. Closures and bound
 # methods are the exception: they are data.
 PROGRAM_TYPES: tuple[Any, ...] = (

@@ -28,7 +28,7 @@ from types import (
 )
 from typing import Any, NamedTuple
 
-from roamcheck.nodes.objects.class_layout import CACHED_HASH, SUBSTITUTES, TWIN_OF
+from roamcheck.nodes.objects.class_layout import CACHED_HASH, ORIGINAL_CLASS, SUBSTITUTES
 from roamcheck.nodes.support.class_caches import class_cache
 from roamcheck.nodes.support.inspection import is_a, own_dict
 from roamcheck.nodes.values.sets import SetIterator
@@ -129,7 +129,7 @@ def shape_of(kind: Any) -> Shape:
     is_plain = all(map(is_pure_class, bases[:-1])) and kind.__setattr__ is object.__setattr__
     is_standard = str(kind.__module__).partition(".")[0] in sys.stdlib_module_names
     # Ask the original class: a subclass that the checker has made may have a constant hash.
-    has_value = vars(kind).get(TWIN_OF, kind).__hash__ not in (None, object.__hash__)
+    has_value = vars(kind).get(ORIGINAL_CLASS, kind).__hash__ not in (None, object.__hash__)
     # Exclude callables: `==` on bound methods or weak references depends on addresses.
     is_value = is_standard and has_value and "__call__" not in dir(kind)
     cached = (name for name, member in members if is_a(member, cached_property))
@@ -162,7 +162,7 @@ def parts_of(value: Any, shape: Shape) -> dict[str, Any]:
 
 def plain_type(kind: type) -> type:
     """Return the class that `kind` replaces if the checker has substituted it, or else `kind`."""
-    return SUBSTITUTES.get(kind) or vars(kind).get(TWIN_OF, kind)
+    return SUBSTITUTES.get(kind) or vars(kind).get(ORIGINAL_CLASS, kind)
 
 
 class Comparison:

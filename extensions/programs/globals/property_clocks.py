@@ -7,7 +7,7 @@ The model's time can mislead a property in two ways:
 * Without `latency`, one program's clock may lag behind another's, so an expired lease seems
   valid.
 
-Both are found by *probes*: extra calls of the property, with the clocks set ahead. A probe can
+Both are found by probing: the property is called again, with the clocks set ahead. A probe can
 cause a warning or an error, but never a verdict.
 
 `seen` is the `ClockObservation` that served one call's clock readings. It has:

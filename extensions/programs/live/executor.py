@@ -6,8 +6,7 @@ The model compiles a step for every action. The executor's base class has fast p
 common actions, but a run is replayed without them. So after `take`, `choice_source.taken` must be
 the choice sequence with which the compiled step has the same result.
 
-A live node's history is a linked list of its inputs, the latest first. The *runtime* is the virtual
-event loop and kernel on which a program runs.
+A live node's history is a linked list of its inputs, the latest first.
 """
 
 from __future__ import annotations

@@ -25,7 +25,7 @@ from types import BuiltinFunctionType, FrameType, ModuleType
 from typing import Any, override
 
 from roamcheck.nodes.class_node import CURRENT
-from roamcheck.nodes.objects.class_layout import TWIN_OF
+from roamcheck.nodes.objects.class_layout import ORIGINAL_CLASS
 from roamcheck.nodes.objects.forms import ATOMS
 from roamcheck.nodes.objects.references import References
 from roamcheck.nodes.support.host_threads import Shield
@@ -336,7 +336,7 @@ def can_be_subclassed(kind: type) -> bool:
 def hash_subclass_of(kind: Any) -> type:
     """Return a subclass with a constant hash, without running the class's own hooks."""
     namespace = {
-        TWIN_OF: kind,  # lets the checker find the original when it compares live objects
+        ORIGINAL_CLASS: kind,  # lets the checker find the original when it compares live objects
         "__slots__": (),  # the same layout in memory, so that an instance can change class
         "__hash__": lambda _: 0,
         "__class__": property(lambda _: kind),

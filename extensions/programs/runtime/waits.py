@@ -3,7 +3,7 @@
 asyncio records only the future that a task awaits, its `_fut_waiter`. The task's suspended frames
 show what that future stands for. For example, a frame of `Lock.acquire` has the lock as its `self`.
 
-*Program code* is the user's code or a library's. A future may wait for other futures, even in a
+A future may wait for other futures, even in a
 cycle. So the argument `depth` counts how many have been followed.
 """
 
@@ -232,7 +232,8 @@ def path_to(target: object, roots: list[tuple[str, object]]) -> str | None:
 def members(path: str, value: object) -> Iterator[tuple[str, object]]:
     """Yield the items or attributes of a value, each with its path.
 
-    Only paths that the user would recognize count: simple keys, and objects of program code.
+    Only paths that the user would recognize count: simple keys, and objects of the user's or a
+    library's classes.
     """
     if is_a(value, dict):
         items = (item for item in contents_of(value) if type(item[0]) in (str, int, bytes))

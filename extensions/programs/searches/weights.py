@@ -1,7 +1,7 @@
 """Choose how likely each step is in a random run of asyncio programs.
 
 A run picks among the enabled steps in proportion to their weights. The weights stay fixed for a
-*period* of the run. They depend on its swarm configuration, a list of digits drawn by Hypothesis.
+period of the run. They depend on its swarm configuration, a list of digits drawn by Hypothesis.
 
 A fault is possible at nearly every step. With an ordinary weight, all allowed faults would happen
 before a cluster has even formed. So each run draws how often its faults happen.

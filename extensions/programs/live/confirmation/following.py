@@ -9,7 +9,7 @@ programs are both slow. A wrong pick may lose a failure, but cannot invent one: 
 graph is a real run.
 
 A *row* is a state of the graph. It has one slot for each node and channel, with a number that
-stands for its value. Steps after the first NUMBERED_STEPS are called *late*.
+stands for its value.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class StepFollower:
 
     Comparing states is slow, so it is done only to tell outcomes apart. With `compares_all`, all
     states are compared, to explain a difference. `on_step` gets the number of each step before it
-    is taken. With `chosen`, a late step has only the outcome of the live run.
+    is taken. With `chosen`, a step past NUMBERED_STEPS has only the outcome of the live run.
     """
 
     def __init__(
@@ -72,8 +72,9 @@ class StepFollower:
     ) -> SampledRun:
         """Repeat `live` on the graph, up to its first violation or exception. Raises Diverges.
 
-        Properties are skipped in late steps before step `checked_from`. They are costly: a property
-        keeps the copy of a program that it gets, so the next step must build another copy.
+        Properties are skipped from step NUMBERED_STEPS until step `checked_from`. They are costly:
+        a property keeps the copy of a program that it gets, so the next step must build another
+        copy.
         """
         lockstep = self.lockstep
         number = 0
@@ -120,8 +121,8 @@ class StepFollower:
     ) -> dict[Row, int] | None:
         """Return `outcomes` for the step that takes the live run from `position` to `state`.
 
-        A late step may get only the live run's outcome. An early step needs all outcomes, since a
-        trace numbers them.
+        A step past NUMBERED_STEPS may get only the live run's outcome. An earlier step needs all
+        outcomes, since a trace numbers them.
         """
         if self.chosen is None or len(run.steps) < NUMBERED_STEPS:
             return self.outcomes(run, index)

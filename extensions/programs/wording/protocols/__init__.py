@@ -1,9 +1,9 @@
 """Decode the socket writes of programs, so that a trace shows HTTP, WebSocket, Redis or MQTT.
 
 A write cannot be decoded alone. TCP splits and joins writes, a body means nothing without its head,
-and a compressed frame refers to earlier ones. So each *stream*, all that one end of a connection
-has written, is decoded from its first byte. That gives *units*, such as the head of a request or
-one command. A write is then described by the units that it overlaps.
+and a compressed frame refers to earlier ones. So each byte stream, all that one end of a connection
+has written, is decoded from its first byte. That gives protocol data units, such as the head of a
+request or one command. A write is then described by the units that it overlaps.
 
 A protocol is recognized only by a whole, valid first message from the client. Whatever follows the
 last valid unit of a stream is shown as bytes.

@@ -3,9 +3,9 @@
 `import_flow.py` interprets the user's modules on these descriptions. The tables here say how
 library calls affect them.
 
-A value may differ in two ways. `uuid4()` differs in *content*. `list(a_set)` differs only in
-*order*, which does not affect `sorted`, `len` or `in`. Using a position, as in `list(a_set)[0]`,
-turns a difference in order into one in content.
+A value may differ in two ways. `uuid4()` differs in content. `list(a_set)` differs only in order,
+which does not affect `sorted`, `len` or `in`. Using a position, as in `list(a_set)[0]`, turns a
+difference in order into one in content.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Decide from the source whether a method call only writes to a logger.
 
 The names do not tell: `self.topology.info(x)` may store `x`, and `self.out.info(x)` may only log
-it. So the object is traced back to its *origin*, such as a call of `logging.getLogger`.
+it. So the object is traced back to where it was made, such as a call of `logging.getLogger`.
 """
 
 from __future__ import annotations

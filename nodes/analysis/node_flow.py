@@ -33,11 +33,11 @@ from .node_shapes import (
     Shape,
     Tracked,
     element,
-    is_tracked,
     items_of,
     join,
     library_result,
-    require_untracked,
+    may_hold_nodes,
+    require_no_nodes,
     tuple_of,
     widen,
 )
@@ -69,11 +69,11 @@ Variables = dict[str, Shape]
 
 
 class NodeFlow:
-    """Collects what functions read from the tracked nodes. Its methods raise Escapes.
+    """Collects what functions read from nodes. Its methods raise Escapes.
 
     The functions are interpreted abstractly. A *shape* says where in a value the nodes are; None is
-    a value without any, which is called *untracked*. `Escapes` means that a node is used in a way
-    that the analysis cannot follow.
+    a value without any. `Escapes` means that a node is used in a way that the analysis cannot
+    follow.
     """
 
     def __init__(self) -> None:
@@ -87,7 +87,7 @@ class NodeFlow:
 
     def follow(self, function: Any, arguments: Stack, keywords: Variables) -> None:
         """Analyze an outermost call. Raises Escapes if its result may hold a node."""
-        require_untracked(self.call(function, arguments, keywords))
+        require_no_nodes(self.call(function, arguments, keywords))
         # `nodes[i]` was assumed to be one node, but is a list if `i` is a slice. So give up if any
         # attribute that was read also exists on `list`.
         if self.may_slice and self.attributes.intersection(dir(list)):
@@ -108,7 +108,7 @@ class NodeFlow:
         `variables` has the shapes of its parameters and captured variables, and `namespace` has its
         globals.
         """
-        if not any(map(is_tracked, variables.values())):
+        if not any(map(may_hold_nodes, variables.values())):
             return None
         self.depth += 1
         self.calls += 1
@@ -135,38 +135,38 @@ class NodeFlow:
         elif isinstance(owner, Known) and is_module(owner.value):
             return look_up(vars(owner.value), name)
         else:
-            require_untracked(owner)
+            require_no_nodes(owner)
         return None
 
     def operator(self, op: Instruction, operands: Stack) -> Shape:
         """Return the shape of the result of an operator, or of a BUILD instruction."""
         match op.opname, operands:
             case "BUILD_SLICE", _:
-                require_untracked(*operands)
+                require_no_nodes(*operands)
                 return Marker.SLICE
             case "BUILD_TUPLE", _:
                 return tuple_of(operands)
             case "BUILD_LIST", _:
                 return items_of(element(tuple_of(operands))) if operands else Marker.NEW_LIST
             case "BINARY_SLICE", [container, *limits]:
-                require_untracked(*limits)
+                require_no_nodes(*limits)
                 return self.subscript(container, Marker.SLICE)
             case "BINARY_OP", [container, index] if op.argrepr == "[]":
                 return self.subscript(container, index)
             case "CONTAINS_OP", [key, Tracked.NODES_BY_NAME]:
-                require_untracked(key)
+                require_no_nodes(key)
             case "IS_OP", [Tracked.NODE, Tracked.NODE]:
                 self.compares_nodes = True
             # `x is None` and `not nodes` reveal nothing about the fields of a node.
             case ("IS_OP", [_, Known(None)]) | ("UNARY_NOT", [Items()]):
                 pass
             case _:
-                require_untracked(*operands)
+                require_no_nodes(*operands)
         return None
 
     def subscript(self, container: Shape, index: Shape) -> Shape:
         """Return the shape of `container[index]`."""
-        require_untracked(index)
+        require_no_nodes(index)
         match container, index:
             case Tracked.NODES_BY_NAME, _:
                 return Tracked.NODE
@@ -179,7 +179,7 @@ class NodeFlow:
                 return Tracked.NODE
             case Parts(parts), Known(int(position)) if 0 <= position < len(parts):
                 return parts[position]
-        require_untracked(container)
+        require_no_nodes(container)
         return None
 
 
@@ -221,7 +221,7 @@ class CallAnalysis:
                     stacks[target] = joined
                     pending.add(target)
         if self.code.co_flags & CO_GENERATOR:
-            require_untracked(*self.returned)
+            require_no_nodes(*self.returned)
             return items_of(reduce(join, self.yielded or [None]))
         return widen(reduce(join, self.returned or [None]))
 
@@ -257,14 +257,14 @@ class CallAnalysis:
         elif ONE_RESULT.fullmatch(name):
             stack.append(self.flow.operator(op, pop(stack, 1 - growth)))
         elif NO_RESULT.fullmatch(name):
-            require_untracked(*pop(stack, -growth))
+            require_no_nodes(*pop(stack, -growth))
         elif TESTS.fullmatch(name):
             element(stack[-1])  # a container may be tested, but not a node
             if name == "TO_BOOL":
                 stack[-1] = None
             pop(stack, -growth)
         elif not (self.move_data(op, stack, growth) or self.use_function(op, stack, growth)):
-            require_untracked(*stack)  # an unknown instruction may use any entry
+            require_no_nodes(*stack)  # an unknown instruction may use any entry
             stack[:] = [None] * (len(stack) + growth)
 
     def move_data(self, op: Instruction, stack: Stack, growth: int) -> bool:
@@ -303,7 +303,7 @@ class CallAnalysis:
                 else:
                     stack += [element(source)] * op.argval
             case "UNPACK_EX":
-                require_untracked(stack.pop())
+                require_no_nodes(stack.pop())
                 stack += [None] * (1 + growth)
             case _:
                 return False
@@ -316,7 +316,7 @@ class CallAnalysis:
                 stack.append(Marker.NULL)
             case "MAKE_FUNCTION" | "SET_FUNCTION_ATTRIBUTE":
                 *defaults, function = pop(stack, 1 - growth)
-                require_untracked(*defaults)
+                require_no_nodes(*defaults)
                 stack.append(function)
             case "CALL" | "CALL_KW":
                 names = keyword_names(stack.pop()) if op.opname == "CALL_KW" else ()
@@ -360,7 +360,7 @@ class CallAnalysis:
             return Known(value)
         # Code that is not analyzed may call this nested function, so it must not return a node.
         if not Nested(value).is_comprehension:
-            require_untracked(self.call_nested(value, [], {}))
+            require_no_nodes(self.call_nested(value, [], {}))
         return Nested(value)
 
     def call_nested(self, code: CodeType, arguments: Stack, keywords: Variables) -> Shape:
@@ -370,7 +370,7 @@ class CallAnalysis:
 
     def call(self, callee: Shape, arguments: Stack, keywords: Variables) -> Shape:
         """Return the shape of a call's result."""
-        if not any(map(is_tracked, (callee, *arguments, *keywords.values()))):
+        if not any(map(may_hold_nodes, (callee, *arguments, *keywords.values()))):
             return None
         match callee:
             case Nested(code):
@@ -378,10 +378,10 @@ class CallAnalysis:
             case Known(FunctionType() as function):
                 return self.flow.call(function, arguments, keywords)
             case Method(name) if (name, len(arguments)) in METHOD_RESULTS and not keywords:
-                require_untracked(*arguments)
+                require_no_nodes(*arguments)
                 return METHOD_RESULTS[name, len(arguments)]
             case Known(function):
-                require_untracked(*keywords.values())
+                require_no_nodes(*keywords.values())
                 return self.call_library(function, arguments, keywords)
         raise Escapes
 
@@ -394,7 +394,7 @@ class CallAnalysis:
                 if type(kind) in (type, ABCMeta):  # another metaclass may inspect the instance
                     return None
             case [Tracked.NODE, Known(str(name)), *default] if function in (getattr, hasattr):
-                require_untracked(*default)
+                require_no_nodes(*default)
                 return self.flow.attribute(Tracked.NODE, name)
             case [Known() | Nested() as mapped, Items(item)] if function is map:
                 return items_of(self.call(mapped, [item], {}))
@@ -402,7 +402,7 @@ class CallAnalysis:
                 # Without a key, whole nodes would be compared.
                 if keywords.keys() - {"reverse"} != {"key"}:
                     raise Escapes
-                require_untracked(self.call(keywords["key"], [item], {}))
+                require_no_nodes(self.call(keywords["key"], [item], {}))
                 return items if function is sorted else item
         return library_result(function, arguments, keywords)
 

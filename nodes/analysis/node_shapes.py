@@ -1,7 +1,7 @@
 """Define the shapes of values.
 
-`node_flow.py` interprets a function on shapes, to find which attributes it reads from nodes. A
-value that may lead to a node is *tracked*. The shape None stands for any untracked value.
+`node_flow.py` interprets a function on shapes, to find which attributes it reads from nodes. The
+shape None stands for any value that cannot lead to a node.
 """
 
 from __future__ import annotations
@@ -86,22 +86,22 @@ METHOD_RESULTS: dict[tuple[str, int], Shape] = {  # by name and number of argume
 }
 
 
-def is_tracked(shape: Shape) -> bool:
+def may_hold_nodes(shape: Shape) -> bool:
     """Return whether the value may lead to a node. The code of a comprehension counts too."""
     if isinstance(shape, Nested):
         return shape.is_comprehension
     return isinstance(shape, Tracked | Items | Parts | Method)
 
 
-def require_untracked(*shapes: Shape) -> None:
+def require_no_nodes(*shapes: Shape) -> None:
     """Raise Escapes, which ends the analysis, if any of these values may lead to a node."""
-    if any(map(is_tracked, shapes)):
+    if any(map(may_hold_nodes, shapes)):
         raise Escapes
 
 
 def widen(shape: Shape) -> Shape:
     """Return `shape` if it may lead to a node. Otherwise forget it, and return None."""
-    return shape if is_tracked(shape) else None
+    return shape if may_hold_nodes(shape) else None
 
 
 def join(first: Shape, second: Shape) -> Shape:
@@ -114,13 +114,13 @@ def join(first: Shape, second: Shape) -> Shape:
         return first
     if first is Marker.NEW_LIST and isinstance(second, Items):
         return second
-    require_untracked(first, second)
+    require_no_nodes(first, second)
     return None
 
 
 def items_of(item: Shape) -> Shape:
-    """Return the shape of a sequence whose items have the shape `item`, or None if untracked."""
-    return Items(item) if is_tracked(item) else None
+    """Return the shape of a sequence whose items have the shape `item`; None if it has no nodes."""
+    return Items(item) if may_hold_nodes(item) else None
 
 
 def tuple_of(parts: Iterable[Shape]) -> Shape:
@@ -137,7 +137,7 @@ def element(shape: Shape) -> Shape:
         return reduce(join, shape.parts)
     # Iterating over `net.nodes` yields only names.
     if shape is not Tracked.NODES_BY_NAME:
-        require_untracked(shape)
+        require_no_nodes(shape)
     return None
 
 
@@ -154,7 +154,7 @@ def library_result(function: Any, arguments: list[Shape], keywords: Iterable[str
     if function in (zip, product):
         return items_of(tuple_of(map(element, arguments)))
     first, *rest = arguments
-    require_untracked(*rest)
+    require_no_nodes(*rest)
     item = element(first)
     if function in (list, tuple, iter, reversed):
         return items_of(item)

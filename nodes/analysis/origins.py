@@ -1,6 +1,6 @@
 """Tell whether a module belongs to the user, a library, Python itself or roamcheck.
 
-That *origin* decides how closely the checks for impure code (the *guards*) look at the module. This
+That `Origin` decides how closely the checks for impure code (the *guards*) look at the module. This
 file also shortens file paths for messages.
 """
 

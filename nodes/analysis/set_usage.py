@@ -1,11 +1,12 @@
 """Decide from the source whether the iteration order of a set can matter to the running code.
 
-The checker reruns code in every order of its sets. This module only saves work: if the source is
+The checker reruns code in every order of its sets, but skips the orders that this module finds
+irrelevant. So verdicts rest on it: a wrong `Usage.FREE` can hide a violation. If the source is
 missing or not recognized, every order is tried.
 
-An *aggregate* is a call such as `max(members)`. Its source alone never proves that order is
-irrelevant: `max` returns the first of equal values, a sum of floats rounds, and `any` may stop
-before a member that raises. So the aggregate's inputs are computed in advance, and inspected.
+For a call such as `max(members)`, the source alone does not prove that order is irrelevant: `max`
+returns the first of equal values, a sum of floats rounds, and `any` may stop before a member that
+raises. So the call's inputs are computed in advance, and inspected.
 """
 
 from __future__ import annotations

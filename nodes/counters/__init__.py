@@ -1,5 +1,8 @@
 """Represent ever-growing numbers, such as sequence numbers, so that a search can end.
 
+This is data abstraction with refinement. Unlike counterexample-guided refinement (CEGAR), it needs
+no solver: the user's code runs on the abstract values, and they report which facts were missing.
+
 A protocol rarely needs the exact value of such a *counter*. It needs to know which of two is
 larger, and perhaps a small difference or the parity. So the search replaces each counter by a
 symbolic `Number` that keeps only those facts. One Number stands for many ints, such as "7 or more".

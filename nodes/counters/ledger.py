@@ -1,8 +1,7 @@
 """Track how precisely a search represents counters, and whether the protocol needs more precision.
 
-If the protocol's code asks for more than the `Resolution` keeps, the `Ledger` records a *need*, and
-the search is repeated with a finer resolution. A use that no resolution supports is recorded as a
-*refusal*.
+If the protocol's code asks for more than the `Resolution` keeps, the `Ledger` records that, and
+the search is repeated with a finer resolution. A use that no resolution supports is refused.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ from roamcheck.nodes.guards.reachability import Scan
 from roamcheck.nodes.recording import untraced
 
 from .number import Number, number_at
-from .watching import OperandWatch, holds_probe, is_generated, may_tell_types
+from .watching import OperandWatch, holds_introspector, is_generated, may_tell_types
 
 # The finest resolution allowed. Each of these limits multiplies the number of states, so a search
 # with higher limits would hardly finish.
@@ -138,7 +137,7 @@ class Ledger:
             if not self.needs.watched and self.scanned.get(scan) != size:
                 self.scanned[scan] = size
                 untraced(self.inspect, [code for code, _ in scan.code.values()])
-                if untraced(holds_probe, scan):
+                if untraced(holds_introspector, scan):
                     self.need_watch(Watched.TYPES)
 
     def inspect(self, codes: Iterable[CodeType]) -> None:

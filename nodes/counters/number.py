@@ -1,10 +1,10 @@
 """Define `Number`, the symbolic stand-in for an ever-growing int such as a sequence number.
 
-A Number is a known least value plus an unknown offset, its *slack*. For example, "7 or more" is 7 +
-slack. Numbers on the same *tier* share one slack, so their differences are exact. A higher tier has
-at least as much slack as a lower one. Tier 0 has none; all other Numbers are open.
+A Number is a known least value plus an unknown offset. For example, "7 or more" is 7 + offset.
+Numbers on the same *tier* share one offset, so their differences are exact. A higher tier's offset
+is at least a lower tier's. Tier 0 has none; all other Numbers are open.
 
-Operations answer as if every slack were 0. If the real answer could differ, they tell the search's
+Operations answer as if every offset were 0. If the real answer could differ, they tell the search's
 `Ledger`. It then requests a finer resolution, or records the use as unsupported.
 """
 
@@ -33,11 +33,11 @@ TABLE_BUILDERS = (".thawing", ".rewriting", ".sets")
 
 
 class Formula(NamedTuple):
-    """The value of a Number: `known + slack[plus] - slack[minus]`, for tiers `plus` and `minus`.
+    """The value of a Number: `known + offset[plus] - offset[minus]`, for tiers `plus` and `minus`.
 
     A counter has only `plus`, its negation only `minus`, and the difference of two has both.
 
-    Each family of comparable counters has its own slacks. Slacks are multiples of the resolution's
+    Each family of comparable counters has its own offsets. They are multiples of the resolution's
     modulus, so a remainder such as the parity stays exact.
     """
 
@@ -76,8 +76,8 @@ class Number(Symbolic):
         ledger = COUNTING.value
         if ledger is not None and ledger.is_running:
             return compare(operator.eq, self, other)
-        # Here the checker is comparing, perhaps across states, whose slacks are unrelated. So this
-        # Number can equal only a plain value, and only if it has no slack.
+        # Here the checker is comparing, perhaps across states, whose offsets are unrelated. So this
+        # Number can equal only a plain value, and only if it has no offset.
         is_comparable = type(other) is not Number and not self._formula.is_open
         return is_comparable and self._formula.known == other
 
@@ -304,7 +304,7 @@ def total(first: Number, second: Number) -> Any:
 
 
 def compare(test: Test, number: Number, other: Any) -> Any:
-    """Return `test(number, other)` with zero slack. Tell the ledger if slack could change it."""
+    """Return `test(number, other)` for offsets of 0. Tell the ledger if others could change it."""
     a = number._formula
     if type(other) is Number:
         b = other._formula
@@ -324,12 +324,12 @@ def compare(test: Test, number: Number, other: Any) -> Any:
 
 
 def require_decided(test: Test, a: Formula, b: Formula) -> None:
-    """Request a finer resolution if the result of `test(a, b)` depends on the slacks."""
+    """Request a finer resolution if the result of `test(a, b)` depends on the offsets."""
     if (ledger := COUNTING.value) is None:
         return
     plus, minus = uncancelled((a.plus, b.minus), (a.minus, b.plus))
     # Find out whether `a - b` can grow or shrink without bound. A tier's slope is the change in `a
-    # - b` when the slacks of that tier and all higher tiers grow by 1.
+    # - b` when the offsets of that tier and all higher tiers grow by 1.
     slopes = [
         sum(map(tier.__le__, plus)) - sum(map(tier.__le__, minus))
         for tier in filter(None, plus + minus)

@@ -1,9 +1,9 @@
 """Detect set and dict lookups whose answer is uncertain because a key is a symbolic counter.
 
 An open counter `n` stands for many ints, such as "7 or more". Its `==` tells the search's `Ledger`
-when an answer is uncertain. But a set or dict (a *table*) skips `==` if the hashes differ. So `n in
-{1000}` is silently false, although n may be 1000. These functions perform the skipped comparisons,
-only so that the ledger learns of them.
+when an answer is uncertain. But a hash table (a set or dict) skips `==` if the hashes differ. So
+`n in {1000}` is silently false, although n may be 1000. These functions perform the skipped
+comparisons, only so that the ledger learns of them.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 A few values of the draw would miss a short window, but a timer can have a range, (min, max), and
 the search then lets it fire anywhere in between. The range must contain no length that the draw
-cannot give. So the code is *probed*: it is run again with other values of the draw, to see that
+cannot give. So the code is run again with other values of the draw, to see that
 nothing but one timer's length changes, and where that length jumps.
 """
 

@@ -1,7 +1,7 @@
 """Warn of the user's code whose behaviour the checker may not fully explore.
 
-Such a place is a *hole*. An example is state kept in `os.environ`. `order_holes.py` has the holes
-that concern hashes and sets.
+Such code is a *soundness hole*: a check may pass although a real run fails. An example is state
+kept in `os.environ`. `order_holes.py` has the holes that concern hashes and sets.
 """
 
 from __future__ import annotations
@@ -200,7 +200,7 @@ def is_external(value: object) -> bool:
 
 
 def is_hidden_call(value: Any) -> bool:
-    """Return whether calling `value` reaches a clock or randomness without a profile event."""
+    """Return whether calling `value` reaches a clock or randomness unseen by the guards' hook."""
     if type(value) is partial:
         return is_external(value.func) or is_hidden_call(value.func)
     owner = stored_attribute(value, "__self__") if is_routine(value) else None

@@ -5,8 +5,8 @@ statement. Replacing `os._exit` in its module would miss `from os import _exit`,
 `write` that a CSV writer has kept. The guards' hook would miss every call that comes from C, as
 from `print`.
 
-So roamcheck's C extension diverts the C function itself, which all references share. For the same
-reason, a method that is written in Python has its `__code__` replaced.
+So roamcheck's C extension intercepts the C function itself, which all references share. For the
+same reason, a method that is written in Python has its `__code__` replaced.
 
 In three cases, only the attribute of the module or class is replaced: if the extension is missing,
 if Cython compiled the function, or if the class inherits the method.
@@ -115,7 +115,7 @@ class Diversions:
             if function is None and not (isinstance(owner, type) and hasattr(owner, name)):
                 continue
             self.installed.add(path)
-            if function is None:  # diverting the base's method would slow all of its objects
+            if function is None:  # intercepting the base's method would slow all of its objects
                 setattr(owner, name, self.wrapper(path, getattr(owner, name)))
                 self.overrides.append((owner, name))
                 continue
@@ -171,7 +171,7 @@ class Diversions:
         if path != LOAD_EXTENSION:
             return self.listener(path, frame, arguments)
         # An extension module is being loaded, as when a handler first imports `sqlite3`. Its
-        # functions exist only afterwards, so load it here and then divert them.
+        # functions exist only afterwards, so load it here and then intercept them.
         [module] = arguments
         name = module.__name__
         if module not in self.loading:

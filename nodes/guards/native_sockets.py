@@ -2,14 +2,14 @@
 
 Python cannot see their socket calls, and no list of drivers would be complete. But every driver
 ends up in a few functions of libc, such as `connect`. A library calls each through a linker's slot,
-which holds the function's address. This module diverts the library by writing the address of a
-replacement there (see `linkage.py`).
+which holds the function's address. This module redirects the library's calls by writing the address
+of a replacement there (see `linkage.py`).
 
 No exception can pass through C code. So a forbidden call fails as if the network were down, and the
 exception is raised as soon as the library returns to Python.
 
-After the check, the slots are restored. But a library stays diverted if one of its own threads was
-refused a call. That thread still has the model's work queued, and will retry.
+After the check, the slots are restored. But a library stays redirected if one of its own threads
+was refused a call. That thread still has the model's work queued, and will retry.
 """
 
 from __future__ import annotations
@@ -51,19 +51,19 @@ from .native_threads import (
 )
 from .outside import C_CALLS, C_LIBRARY
 
-# Libraries that are never diverted, since the host process may need their threads: Jupyter needs
+# Libraries that are never redirected, since the host process may need their threads: Jupyter needs
 # pyzmq, and Spark needs gRPC and pyarrow. `drivers.py` stops the model's use of these libraries
 # before any work reaches a thread.
 LEFT_ALONE = ("zmq", "grpc", "kafka", "pyarrow")
-# These functions are diverted only in the TLS library. Elsewhere they also serve for files, and
-# each diverted call would need the GIL.
+# These functions are redirected only in the TLS library. Elsewhere they also serve for files, and
+# each redirected call would need the GIL.
 WRITES = ("write", "writev")
 TLS_LIBRARY = "libcrypto"
 NAMES = frozenset(C_CALLS)
 ORIGINALS = {name: address_of(LIBC[name]) for name in C_CALLS}
 # What the linker would put into a slot on first use. That may be a wrapper from LD_PRELOAD.
 BINDINGS: dict[str, int] = {name: LIBC.dlsym(None, name.encode()) for name in C_CALLS}
-# No diverted function has more than six parameters, and each fits a register.
+# No redirected function has more than six parameters, and each fits a register.
 SIGNATURE = CFUNCTYPE(c_long, *(c_long,) * 6, use_errno=True)
 LATE_LIBRARY = ""  # stands for any library that is loaded in the middle of a C call
 
@@ -87,7 +87,7 @@ class NativeSockets:
     def __init__(self, listener: Listener, thread_listener: ThreadListener) -> None:
         self.listener = listener
         self.thread_listener = thread_listener
-        self.diverted: set[SharedObject] = set()
+        self.redirected: set[SharedObject] = set()
         # (library, address, original value).
         self.exported: list[tuple[SharedObject, int, int]] = []
         self.changes: dict[int, SlotChange] = {}  # by the slot's address
@@ -128,14 +128,14 @@ class NativeSockets:
                 try:
                     self.use(reachable_addresses(model))
                 except Exception:  # assume that the model can reach every library
-                    self.used |= {shared.path for shared in self.diverted}
+                    self.used |= {shared.path for shared in self.redirected}
         with marked(self.mark or own_mark()) as is_marked:
             if not is_marked:
                 self.mark = None
             yield
 
     def use(self, addresses: set[int]) -> None:
-        foreign = [shared for shared in [*self.diverted] if is_foreign(shared.path)]
+        foreign = [shared for shared in [*self.redirected] if is_foreign(shared.path)]
         if libraries := linked_to(addresses, foreign):
             self.used |= {*libraries, LATE_LIBRARY}
 
@@ -143,17 +143,17 @@ class NativeSockets:
         self.use({LIBC.dlsym(ctypes.c_void_p(library._handle), os.fsencode(name))})
 
     def install(self) -> None:
-        """Divert all libraries, both loaded now and loaded later. It is safe to call this again."""
+        """Redirect all libraries, whether loaded now or later. It is safe to call this again."""
         for shared in shared_objects():
-            if shared in self.diverted:
+            if shared in self.redirected:
                 continue
-            self.diverted.add(shared)
+            self.redirected.add(shared)
             if os.path.basename(shared.path) == "libc.so.6":
-                self.divert_exports(shared)
+                self.redirect_exports(shared)
             else:
                 self.fill(shared)
 
-    def divert_exports(self, libc: SharedObject) -> None:
+    def redirect_exports(self, libc: SharedObject) -> None:
         for name, address in exports(libc, NAMES.difference(WRITES)):
             self.exported.append((libc, address, read_pointer(address)))
             libc.write(address, self.replacement(name, LATE_LIBRARY, ORIGINALS[name]) - libc.base)
@@ -167,7 +167,7 @@ class NativeSockets:
         for name, address in slots(shared, NAMES):
             if self.is_kept(shared, address) or (name in WRITES and TLS_LIBRARY not in shared.path):
                 continue
-            former = self.undiverted(name, address)
+            former = self.original_target(name, address)
             # Find the real function. Skip an address within the library itself: until its first
             # use, a slot points to code there that asks the linker.
             choices = (former, BINDINGS[name], ORIGINALS[name])
@@ -177,7 +177,7 @@ class NativeSockets:
             self.changes[address] = SlotChange(former, target)
             shared.write(address, target)
 
-    def undiverted(self, name: str, address: int) -> int:
+    def original_target(self, name: str, address: int) -> int:
         """Return what a slot would hold if there had been no check."""
         value = read_pointer(address)
         if (change := self.changes.get(address)) and change.written == value:
@@ -188,7 +188,7 @@ class NativeSockets:
         return is_foreign(shared.path) and self.callers.get(read_pointer(address)) in self.stopped
 
     def remove(self) -> None:
-        self.diverted.clear()
+        self.redirected.clear()
         while self.exported:
             libc, address, value = self.exported[-1]
             libc.write(address, value)
@@ -196,13 +196,13 @@ class NativeSockets:
         for shared in shared_objects():
             for name, address in slots(shared, NAMES):
                 if not self.is_kept(shared, address):
-                    shared.write(address, self.undiverted(name, address))
+                    shared.write(address, self.original_target(name, address))
         self.changes.clear()
         self.models.clear()
         self.used.clear()
 
     def disconnect_stopped(self) -> None:
-        """At exit, make the socket calls of still diverted libraries fail without Python."""
+        """At exit, make the socket calls of still redirected libraries fail without Python."""
         for shared in shared_objects() if self.stopped else ():
             for name, address in slots(shared, NAMES):
                 if name not in WRITES and self.is_kept(shared, address):
@@ -268,7 +268,7 @@ class NativeSockets:
 
 @cache
 def is_foreign(path: str) -> bool:
-    """Return whether a library must be diverted, because no other guard covers its sockets."""
+    """Return whether a library must be redirected, because no other guard covers its sockets."""
     root = None if is_user_path(path) else library_root(path)
     name = path.removeprefix(root) if root else os.path.basename(path)
     is_standard = os.path.basename(os.path.dirname(path)) == "lib-dynload"

@@ -4,7 +4,7 @@ The model's threads must not use the network, but the host's may, such as a pyte
 thread has no Python stack that would show for whom it connects. So two other questions decide.
 
 Did the model start the thread? Linux records no parent of a thread, but a thread inherits its
-*timer slack*, the nanoseconds by which a sleep may end late. A check *marks* its own thread with an
+*timer slack*, the nanoseconds by which a sleep may end late. A check marks its own thread with an
 unusual slack, which all descendants inherit.
 
 Can the model hand the thread work? One write to memory may do that, and no hook sees it. So every

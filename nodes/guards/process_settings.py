@@ -1,6 +1,6 @@
 """Find the process-wide settings that the user's code both changes and reads back.
 
-A *setting* is a value kept by the standard library. It has a dotted name, such as "sys.argv" or
+The standard library keeps these settings. Each has a dotted name, such as "sys.argv" or
 "socket.getdefaulttimeout".
 
 The checker does not watch the standard library's globals, since many are caches. Suppose that one

@@ -1,7 +1,8 @@
 """Detect common mistakes in a user's subclass of `Node`, such as a misspelled handler or setting.
 
-The *settings* are the class attributes `durable`, `ignore` and `stubs`. Each mistake is yielded as
-a `LintProblem` (see `lint.py`), which is a warning if it has a code, and otherwise an error.
+This covers the settings in the class attributes `durable`, `ignore` and `stubs`. Each mistake is
+yielded as a `LintProblem` (see `lint.py`), which is a warning if it has a code, and otherwise an
+error.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Work out where the instances of a class keep their state: in a dict, in slots or in a C base.
 
-The checker needs this to freeze an object. A `ClassLayout` also says whether *identity* matters. It
-does for a list: sharing one list differs from having two equal lists.
+The checker needs this to freeze an object. A `ClassLayout` also says whether object identity
+matters. It does for a list: sharing one list differs from having two equal lists.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Read and rebuild the state of the less common C types, such as streams, locks and iterators.
 
 The checker needs this to store objects as immutable values and to restore them. An `Adapter` (see
-`adapters.py`) has a type's `read` function, which returns an object's *content*, and the function
+`adapters.py`) has a type's `read` function, which returns an object's contents, and the function
 that rebuilds the object from it. This file is imported only when needed.
 """
 

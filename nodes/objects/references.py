@@ -5,7 +5,7 @@ A stored (*frozen*) state refers to such objects by name instead of copying them
 * The user's definitions are named by `__qualname__` alone, since their module's name depends on how
   it was loaded. Definitions with equal names are numbered, in a reproducible order.
 * A library's definitions are named `module:qualname`.
-* Anything else gets a *local* name, which is unique but means nothing to another process.
+* Anything else gets a name that is unique but means nothing to another process.
 
 A sentinel such as `MISSING = object()` needs a name too, because a copy would fail an `is` test.
 `reachability.Scan` finds the user's sentinels, and this file finds those in the modules that `Scan`

@@ -172,20 +172,20 @@ def iteration_slots() -> list[tuple[ctypes.c_void_p, int, int]]:
     CPython's own function that calls a class's `__pos__`, a method that sets do not use. `iterate`
     becomes that method, for good.
     """
-    diverted = slot_function(type("Lender", (), {"__pos__": iterate}), POSITIVE_SLOT)
+    redirected = slot_function(type("Lender", (), {"__pos__": iterate}), POSITIVE_SLOT)
     slots = {kind: slot_field(kind, ITER_WORD) for kind in (set, frozenset)}
     if any(slot.value != slot_function(kind, ITER_SLOT) for kind, slot in slots.items()):
         raise UsageError(UNKNOWN_LAYOUT)
     for kind in slots:
         force_attribute(kind, "__pos__", iterate)
-    return [(slot, slot_function(kind, ITER_SLOT), diverted) for kind, slot in slots.items()]
+    return [(slot, slot_function(kind, ITER_SLOT), redirected) for kind, slot in slots.items()]
 
 
 def listen_to_loops(new: SetListener | None) -> SetListener | None:
     """Report this thread's loops over sets to `new`. Return the previous listener."""
     (LISTENING.discard if new is None else LISTENING.add)(get_ident())
-    for slot, original, diverted in iteration_slots():
-        slot.value = diverted if LISTENING else original
+    for slot, original, redirected in iteration_slots():
+        slot.value = redirected if LISTENING else original
     return LISTENER.set(new)
 
 

@@ -381,7 +381,7 @@ def test_the_caller_keeps_its_files_and_functions(outside):
         (outside.root / "progress").write_text("x")
 
     assert check(outside.model("class node", "", "pass"), progress=report).ok
-    assert os.mkfifo in os.supports_dir_fd  # a diverted function has another hash
+    assert os.mkfifo in os.supports_dir_fd  # an intercepted function has another hash
 
 
 def call_from_the_checker(function):

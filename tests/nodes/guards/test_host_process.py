@@ -17,7 +17,7 @@ pytestmark = [
     pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="needs glibc"),
 ]
 
-# Its thread polls, so handing it work calls nothing that could be diverted.
+# Its thread polls, so handing it work calls nothing that could be intercepted.
 CLIENT = """
 #include <netinet/in.h>
 #include <pthread.h>

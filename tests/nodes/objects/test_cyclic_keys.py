@@ -44,7 +44,7 @@ def test_a_key_with_few_paths_keeps_the_name_that_stored_digests_have(link):
 
 
 @pytest.mark.parametrize("link", [clique, diamonds])
-def test_each_entry_of_a_table_with_tangled_keys_is_named(link, monkeypatch):
+def test_each_entry_of_a_table_with_cyclic_keys_is_named(link, monkeypatch):
     monkeypatch.setattr(identity, "MAX_REVISITS", 100)
 
     def names():

@@ -52,7 +52,7 @@ class Queues:
             for lane, name in enumerate(layout.lane_slots(channel))
         }
         self.slot = layout.slot
-        # In timed mode, the copies of one message on an unordered channel form a queue.
+        # In a timed model, the copies of one message on an unordered channel form a queue.
         has_copies = model_tick(model) is not None and not layout.policy.is_fifo
         self.unordered = [layout.slot[channel] for channel in layout.channels] if has_copies else []
 

@@ -1,4 +1,4 @@
-"""Prepare a user's network to run on real sockets (`run`), and to check its logs (`check-logs`)."""
+"""Prepare a user's network to run on real sockets (`run`), and to check its logs (`validate`)."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ lazy from .alternatives import alternative_keywords
 
 @record(frozen=True)
 class NetworkDeployment(Deployment):
-    """A network as `run`, `serve` and `check-logs` see it: node settings and tolerated faults."""
+    """A network as `run`, `serve` and `validate` see it: node settings and tolerated faults."""
 
     system: Any  # the `NetworkSystem`, whose module imports this one
 

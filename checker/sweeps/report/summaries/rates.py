@@ -9,24 +9,19 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
-from math import hypot, sqrt
+from math import hypot
 from typing import Any
 
+from roamcheck.checker.support.confidence import wilson_interval
 from roamcheck.checker.sweeps.schema import Row
 
 ANY = "any failure"  # no property has a space in its name
-Z_95 = 1.959964  # z-score of a two-sided 95% confidence interval
 
 
 def with_rate(row: Row) -> dict[str, Any]:
     """Return `row` with its violation rate and the 95% Wilson confidence interval."""
-    searches = row["searches"]
-    rate = row["violated"] / searches
-    centre = rate + Z_95 * Z_95 / 2 / searches
-    half = Z_95 * sqrt(rate * (1 - rate) / searches + Z_95 * Z_95 / 4 / searches**2)
-    scale = 1 + Z_95 * Z_95 / searches
-    low, high = max(0.0, (centre - half) / scale), min(1.0, (centre + half) / scale)
-    return {**row, "rate": rate, "low": low, "high": high}
+    low, high = wilson_interval(row["violated"], row["searches"])
+    return {**row, "rate": row["violated"] / row["searches"], "low": low, "high": high}
 
 
 def compare_failures(variant: Row, base: Row) -> dict[str, Any] | None:

@@ -9,14 +9,9 @@ from typing import Any
 
 import click
 
-from roamcheck.app.cli.options.common import (
-    CONFIG,
-    common_options,
-    load_target,
-    reject_unused,
-    set_option,
-)
-from roamcheck.app.cli.options.flags import ByteSize, flags_of, verbose_option
+from roamcheck.app.cli.options.common import common_options, load_target, reject_unused
+from roamcheck.app.cli.options.declared import flags_of
+from roamcheck.app.cli.options.flags import question_of, verbose_option
 from roamcheck.app.cli.reporter import Reporter
 from roamcheck.app.cli.terminal import report
 from roamcheck.app.cli.terminal.next_steps import given_words
@@ -25,20 +20,21 @@ from roamcheck.app.probabilities import Probabilities
 from roamcheck.checker.probability.analysis import probability_of
 from roamcheck.checker.probability.rates import parse_losses
 from roamcheck.checker.probability.result import ProbabilityTable
-from roamcheck.checker.questions.checks import Check
+from roamcheck.checker.questions.measurements import (
+    CONFIG,
+    RATES_REPLACE_LOSSES,
+    ProbabilityAnalysis,
+)
 from roamcheck.checker.questions.question import BOTH_WORLDS
 from roamcheck.checker.support.facts import Fact, as_fact
-from roamcheck.checker.support.options import EngineOptions
 from roamcheck.checker.verdicts.ending import Command, Ending
 from roamcheck.checker.verdicts.exit_code import ExitCode
-from roamcheck.model.support.percentages import parse_rate
 from roamcheck.model.worlds import WORLDS
 from roamcheck.nodes.errors import UsageError
 
 lazy from .check import check
 
 LIMITS = ("max_states", "max_depth", "max_memory")
-RATES_REPLACE_LOSSES = "conflicts with --loss, whose rates replace the budget of losses"
 
 
 class ProbabilityCommand(click.Command):
@@ -60,72 +56,10 @@ class ProbabilityCommand(click.Command):
 
 @click.command(cls=ProbabilityCommand)
 @click.argument("targets", nargs=-1, required=True, metavar="MODEL…")
-@click.option(
-    "--loss",
-    multiple=True,
-    metavar="[KEY=]P,…",
-    help="The rate at which messages are lost, as 0.2 or 20% (default: 1%). Several rates give a"
-    " table. With a KEY, such as phone or 'ap->phone', only that node's or channel's messages"
-    " (repeatable).",
-)
-@click.option(
-    "--at-most",
-    callback=lambda _context, _param, text: (
-        None if text is None else parse_rate(text, f"--at-most {text!r}")
-    ),
-    metavar="P",
-    help="Exit 0 if no required property is violated with a probability above P (default: 0).",
-)
-@click.option("--plot", metavar="FILE.svg", help="Plot the probabilities against the loss rates.")
-@click.option(
-    "--max-states",
-    type=click.IntRange(min=1),
-    metavar="N",
-    help="Stop after N states, and give bounds.",
-)
-@click.option(
-    "--max-depth",
-    type=click.IntRange(min=0),
-    metavar="N",
-    help="Stop at depth N, and give bounds.",
-)
-@click.option(
-    "--max-memory",
-    type=ByteSize(),
-    metavar="SIZE",
-    help="Stop at about SIZE of memory, such as 4G or 800M, and give bounds.",
-)
-@click.option(
-    "--audit",
-    type=click.IntRange(0),
-    metavar="STEPS",
-    help="Test the search with this many steps on live objects; 0: none. Default: by model size.",
-)
-@set_option
-@flags_of(Check, "strict", "accept", "world", *CONFIG)
-@click.option(
-    "--mutant",
-    metavar="NAME",
-    help="Inject a bug into a published protocol (see `roamcheck list mutants`).",
-)
+@flags_of(ProbabilityAnalysis)
 @verbose_option
 @common_options
-def probability(
-    targets: tuple[str, ...],
-    loss: tuple[str, ...],
-    at_most: float | None,
-    plot: str | None,
-    max_states: int | None,
-    max_depth: int | None,
-    max_memory: int | None,
-    audit: int | None,
-    strict: bool | None,
-    accept: tuple[str, ...],
-    given: tuple[str, ...],
-    mutant: str | None,
-    json_to: str | None,
-    **options: Any,
-) -> None:
+def probability(targets: tuple[str, ...], json_to: str | None, **flags: Any) -> None:
     """Compute the probability that each property is violated, if messages are lost at random.
 
     \b
@@ -140,34 +74,27 @@ def probability(
     Exit code: 0 max is within --at-most, 1 it is above, 2 bad input, 3 the bounds do not tell or a
     doubt is not accepted, 130 interrupted.
     """
-    losses = parse_losses(loss or ["0.01"])
-    worlds = WORLDS if options["world"] == BOTH_WORLDS else (options["world"],)
-    if options["radio"] == "reliable":
-        raise UsageError("--radio reliable conflicts with --loss; write --loss 0")
-    if ":" in (options["radio"] or ""):
-        raise UsageError(f"--radio {options['radio']} {RATES_REPLACE_LOSSES}")
+    # --set and --reading are parsed in `analyse`, so that an error in them names the model.
+    question = question_of(ProbabilityAnalysis, None, flags | {"params": (), "reading": ()})
+    losses = parse_losses(question.loss or ["0.01"])
+    question.validate()
+    worlds = WORLDS if question.world == BOTH_WORLDS else (question.world,)
+    at_most, plot = question.at_most, question.plot
     if at_most is None:
         reject_unused(["strict", "accept"], "without --at-most")
     if plot is not None:
         if len(targets) * len(worlds) > 1:
             raise UsageError("--plot needs a single MODEL in a single world")
         require_plottable(Path(plot), losses)
-    limits = EngineOptions(
-        max_states=max_states,
-        max_depth=max_depth,
-        max_memory=max_memory,
-        audit=audit,
-        strict=strict,
-        accept=accept,
-    )
     reporter = Reporter(json_to, None, "none", saves_traces=False)
 
     def analyse(target: str, params: Sequence[str]) -> ExitCode:
         tables = []
         for world in worlds:
-            system = load_target(target, {**options, "world": world, "mutant": mutant}, params)
+            chosen = flags | {"world": world, "params": params}
+            system = load_target(question_of(ProbabilityAnalysis, target, chosen))
             with reporter.model_output(), report.progress(system.name) as progress:
-                found = probability_of(system, losses, limits, progress)
+                found = probability_of(system, losses, question.limits(), progress)
             results = Probabilities(each.limited_to(at_most) for each in found)
             print_results(reporter, results, at_most, name_world=len(worlds) > 1)
             if plot is not None:
@@ -182,7 +109,7 @@ def probability(
             reporter.conclude(ending_of(target, *tables)._replace(exit_code=code))
         return code
 
-    sys.exit(reporter.for_each(targets, given, analyse))
+    sys.exit(reporter.for_each(targets, flags["params"], analyse))
 
 
 def print_results(
@@ -222,7 +149,7 @@ def ending_of(
 def next_commands(target: str, table: ProbabilityTable) -> Iterator[Command]:
     result, name = table.likeliest()
     outcome = result[name].compare(table.at_most or 0)
-    flags = given_words("given", "world", "mutant", *CONFIG)
+    flags = given_words("params", "world", "mutant", "properties", *CONFIG.split())
     if outcome is ExitCode.VIOLATED and name in result.needed_losses:
         losses = result.needed_losses[name]
         flags += ["--losses", str(losses), "--first"]

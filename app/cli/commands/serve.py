@@ -19,12 +19,15 @@ from roamcheck.app.cli.options.common import (
     load_target,
     refuse,
     reject_options,
-    set_option,
     warn_of_params,
 )
+from roamcheck.app.cli.options.declared import flags_of
+from roamcheck.app.cli.options.flags import question_of
 from roamcheck.app.cli.terminal import report
+from roamcheck.checker.core.system import System
 from roamcheck.checker.logs.marker import reject_newer_log
 from roamcheck.checker.logs.writer import LogWriter
+from roamcheck.checker.questions.sockets import MODEL_OPTIONS, OnSockets, ServedNode
 from roamcheck.checker.support.storage.filenames import log_file_name
 from roamcheck.checker.support.storage.files import FileError
 from roamcheck.checker.support.storage.outputs import NODE_LOG, claim_file
@@ -46,52 +49,18 @@ from roamcheck.server.standalone import manage_links
 from roamcheck.server.wire import json_line
 from roamcheck.spec.readings import REPAIRED
 
-STUBS = click.option(
-    "--stubs", is_flag=True, help="Apply the nodes' stubs (default: call the real functions)."
-)
-SECRET_FILE = click.option(
-    "--secret-file", metavar="FILE",
-    help="The file with the nodes' shared secret (default: the value of $ROAMCHECK_SECRET).",
-)  # fmt: skip
 NO_SECRET = (
     "warning: no secret is set, so anyone who can connect controls a node;"
     " use --secret-file or ROAMCHECK_SECRET"
 )
-MODEL_OPTIONS = ("protocol", "readings", "reading", "mutant", "given", "stubs", "log")
 
 
 @click.command()
 @click.argument("name", metavar="MODEL")
 @click.argument("node", metavar="NODE")
-@click.option(
-    "--peers", required=True, metavar="FILE",
-    help='Where each node listens, in TOML: b1 = "10.0.0.1:7001".',
-)  # fmt: skip
-@click.option("--protocol", metavar="NAME", help="The protocol (default: the scenario's).")
-@click.option("--readings", metavar="SET", help="A named set: printed, or amended (our protocol).")
-@click.option("--reading", multiple=True, metavar="NAME=VALUE", help="One reading (repeatable).")
-@click.option("--mutant", metavar="NAME", help="Inject a bug (see `roamcheck list mutants`).")
-@set_option
-@STUBS
-@SECRET_FILE
-@click.option("--log", metavar="DIR", help="Write what the node does to DIR/NODE.ndjson.")
-@click.option("--data", metavar="DIR", help="A broker's data (default: beside the peers file).")
+@flags_of(ServedNode)
 @common_options
-def serve(
-    name: str,
-    node: str,
-    peers: str,
-    protocol: str | None,
-    readings: str | None,
-    reading: tuple[str, ...],
-    mutant: str | None,
-    given: tuple[str, ...],
-    stubs: bool,
-    secret_file: str | None,
-    log: str | None,
-    data: str | None,
-    json_to: str | None,
-) -> None:
+def serve(name: str, node: str, json_to: str | None, **flags: Any) -> None:
     """Run one NODE of a MODEL until it is interrupted.
 
     \b
@@ -111,22 +80,19 @@ def serve(
     lines = report.JsonLines(json_to)
     # This protocol name selects a standalone broker for applications, instead of a model's node.
     if name == REPAIRED:
-        serve_broker(node, peers, secret_file, data, lines)
+        serve_broker(node, flags["peers"], flags["secret_file"], flags["data"], lines)
         return
     try:
         reject_options(["data"], f"applies only to an {REPAIRED} broker")
-        options = {"protocol": protocol, "readings": readings, "reading": reading}
-        system = load_target(name, options, given).on_sockets()
-        warn_of_params(system)
-        # Keep the model's own modules importable until the command ends.
-        click.get_current_context().with_resource(system.imports())
+        question = question_of(ServedNode, name, flags)
+        system = load_for_sockets(question)
         click.get_current_context().with_resource(uncontained())
-        configs = with_stubs(system.deployment.node_configs(mutant), stubs)
-        addresses = read_addresses(peers, configs)
+        configs = with_stubs(system.deployment.node_configs(question.mutant), question.stubs)
+        addresses = read_addresses(question.peers, configs)
         if node not in configs:
             raise ModelError(f"{name} has no node {node!r}, only {', '.join(configs)}")
-        server = make_node(node, configs[node], read_secret(secret_file))
-        path = None if log is None else Path(log) / log_file_name(node)
+        server = make_node(node, configs[node], read_secret(question.secret_file))
+        path = None if question.log is None else Path(question.log) / log_file_name(node)
         if path is not None:
             reject_newer_log(path)
             claim_file(path, NODE_LOG)
@@ -153,7 +119,9 @@ def serve_broker(
 ) -> None:
     """Run the broker `name` until it is interrupted. Exits with code 2 on bad input."""
     try:
-        reject_options(MODEL_OPTIONS, f"applies to a model, not to an {REPAIRED} broker")
+        reject_options(
+            [*MODEL_OPTIONS.split(), "log"], f"applies to a model, not to an {REPAIRED} broker"
+        )
         peers = read_peers(peers_file)
         secret = read_secret(secret_file)
         host, port = peers.address(name)
@@ -170,6 +138,14 @@ def serve_broker(
         lines.add({"name": REPAIRED, "error": str(error)})
         sys.exit(refuse(error))
     serve_until_signal(service.serve(listener), name, (host, port), lines.quiet)
+
+
+def load_for_sockets(question: OnSockets) -> System:
+    """Load the model, and keep its own modules importable until the command ends."""
+    system = load_target(question).on_sockets()
+    warn_of_params(system)
+    click.get_current_context().with_resource(system.imports())
+    return system
 
 
 def with_stubs(configs: Mapping[str, NodeConfig], uses_stubs: bool) -> dict[str, NodeConfig]:

@@ -11,7 +11,7 @@ from roamcheck.checker.sweeps.stores.locations import parse_location
 from roamcheck.checker.verdicts.ending import Command
 
 from .common import parse_assignments, reject_unused
-from .flags import flags_of
+from .declared import flags_of
 
 RESUME_HINT = "finished jobs are kept; pass --resume to continue"
 

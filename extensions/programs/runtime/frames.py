@@ -70,7 +70,7 @@ def line_of(frame: FrameType) -> Line:
 
 
 def place_in(frames: Iterable[FrameType]) -> Place | None:
-    """Return the `Place` of a stack given outermost first, or None if it has no program code."""
+    """Return the `Place` of a stack (outermost first), or None without user or library code."""
     shown = [frame for frame in frames if is_program_code(frame)]
     if not shown:
         return None

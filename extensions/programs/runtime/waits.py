@@ -3,8 +3,8 @@
 asyncio records only the future that a task awaits, its `_fut_waiter`. The task's suspended frames
 show what that future stands for. For example, a frame of `Lock.acquire` has the lock as its `self`.
 
-A future may wait for other futures, even in a
-cycle. So the argument `depth` counts how many have been followed.
+A future may wait for other futures, even in a cycle. So the argument `depth` counts how many have
+been followed.
 """
 
 from __future__ import annotations

@@ -73,8 +73,8 @@ def format_replacement(old: str, new: str) -> str:
     return f"{excerpt(old, start)} → {excerpt(new, start)}"
 
 
-def excerpt(text: str, start: int = 0, limit: int = MAX_VALUE) -> str:
-    end = start + limit
+def excerpt(text: str, start: int = 0) -> str:
+    end = start + MAX_VALUE
     before = "…" if start > 0 else ""
     after = "…" if end < len(text) else ""
     return before + text[start:end] + after

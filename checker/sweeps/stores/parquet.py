@@ -162,10 +162,10 @@ def read_ahead(files: Sequence[Path], read: Callable[[Path], pa.Table]) -> Itera
         yield from (each.result() for each in pending)
 
 
-def read_rows(path: Path, columns: Sequence[str] | None = None) -> list[Any]:
-    """Return the rows of a file, without the columns that it lacks. Raises FileError."""
+def read_rows(path: Path) -> list[Any]:
+    """Return the rows of a file. Raises FileError."""
     with reporting_damage(path):
-        return [*table_rows(read_table(path, columns))]
+        return [*table_rows(read_table(path))]
 
 
 def table_rows(table: pa.Table) -> Iterator[JobRow]:

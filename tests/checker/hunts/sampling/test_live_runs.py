@@ -1,6 +1,7 @@
 """`search` on live objects: it finds what `check` finds, and reports only what replays."""
 
 import socket
+from pathlib import Path
 
 import pytest
 from hypothesis.database import DirectoryBasedExampleDatabase
@@ -10,6 +11,7 @@ from roamcheck.checker.core.live import known_states, networks
 from roamcheck.checker.core.live.observer import Observer
 from roamcheck.checker.hunts.sampling import live_runs
 from roamcheck.checker.hunts.sampling import search as sampling
+from roamcheck.checker.stored.old_examples import SEED_BYTES, STORED_DIGEST, WEIGHT_BITS
 from roamcheck.checker.support.options import STRATEGIES
 from roamcheck.nodes.errors import ModelError
 from support.commands import press_ctrl_c
@@ -345,6 +347,18 @@ def test_ctrl_c_ends_the_live_runs_and_keeps_their_findings(strategy, monkeypatc
     assert result.stats.interrupted
     assert result.stats.live_examples == result.stats.examples == 30
     assert [*result.traces] == ["is_not_two"]
+
+
+def test_an_old_run_on_live_objects_is_kept_only_if_it_fails(tmp_path):
+    search(CASES["unordered"], database=tmp_path, examples=50, compare=0)
+    (folder,) = filter(Path.is_dir, tmp_path.iterdir())
+    files = DirectoryBasedExampleDatabase(folder / "live" / "round-1")
+    runs = [bytes(WEIGHT_BITS) + seed.to_bytes(SEED_BYTES) for seed in range(20)]
+    for run in (b"\0", *runs):
+        files.save(STORED_DIGEST, run)
+    result = search(CASES["unordered"], database=tmp_path, examples=50, compare=0)
+    passed = result["in_order"].discovery.example - 1
+    assert sorted(files.fetch(STORED_DIGEST)) == runs[passed:]
 
 
 def test_a_stored_run_that_no_longer_fails_is_deleted(tmp_path):

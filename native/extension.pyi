@@ -562,20 +562,20 @@ def iterate_intervals(
 
 # kernels/zones.pxi
 
-type _Arc = tuple[Place, bytes, int, int]
+type _Edge = tuple[Location, bytes, int, int]
 
-class Place:
+class Location:
     row: tuple[int, ...]
     tags: tuple[int, ...]
     is_urgent: bool
-    arcs: list[list[_Arc] | None]
+    edges: list[list[_Edge] | None]
     zones: list[Zone]
     def __init__(
         self, row: tuple[int, ...], tags: tuple[int, ...], guards: bytes, is_urgent: bool
     ) -> None: ...
 
 class Zone:
-    place: Place
+    location: Location
     depth: int
 
 class ZoneQueue:
@@ -585,9 +585,9 @@ class ZoneQueue:
     work: int
     depth: int
     def __init__(
-        self, start: Place, find_arcs: Callable[[Zone, int], list[_Arc]], uses_hulls: bool
+        self, start: Location, find_edges: Callable[[Zone, int], list[_Edge]], uses_hulls: bool
     ) -> None: ...
     def next_depth(self) -> int: ...
     def expand_next(self) -> None: ...
-    def edges(self, zone: Zone) -> list[tuple[_Arc, Zone]]: ...
-    def path(self, zone: Zone, guard: int = 0) -> list[tuple[Place, _Arc]]: ...
+    def successors(self, zone: Zone) -> list[tuple[_Edge, Zone]]: ...
+    def path(self, zone: Zone, guard: int = 0) -> list[tuple[Location, _Edge]]: ...

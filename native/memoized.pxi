@@ -180,7 +180,7 @@ cdef class TransitionLoop:
     cdef object tables, never_enabled, by_channel
     # The step that is being evaluated. It is -1 during `visit`, whose exceptions are no step's.
     cdef Py_ssize_t evaluating
-    cdef bint has_evaluated  # an action, which may take long or add to `admissions.awaited`
+    cdef bint has_evaluated  # an action, which may take long or add to `admissions.watched`
 
     cdef int visit(self, Py_ssize_t step, tuple after) except -1:
         raise NotImplementedError

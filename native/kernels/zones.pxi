@@ -1,11 +1,12 @@
-# The zones of a timed search. `checker/core/zones/` defines the terms, and supplies the arcs.
+# The zones of a timed search. `checker/core/zones/` defines the terms, and supplies the edges.
 #
 # A zone is a difference bound matrix in canonical form: z[i * n + j] is the greatest value of
-# variable i minus variable j. Variable 0 is always 0, and each other is the microseconds that
-# remain for an item. All bounds are finite and inclusive. A matrix is stored as bytes.
+# variable i minus variable j. Variable 0 is always 0, and each other is a clock: the microseconds
+# that remain for a timer or message. All bounds are finite and inclusive. A matrix is stored as
+# bytes.
 #
-# An arc is a tuple (target, shape, guard, step). Its *shape* has an `Origin` for each variable of
-# the target, and `guard` is an index into the guards of the place that it leaves.
+# An edge is a tuple (target, shape, guard, step). Its *shape* has an `Origin` for each variable of
+# the target, and `guard` is an index into the guards of the location that it leaves.
 
 from heapq import heappop, heappush
 
@@ -85,63 +86,63 @@ cdef bytearray as_point(bytearray matrix, i64 n):
 
 @cython.final
 @cython.trashcan(True)
-cdef class Place:
-    """A discrete state. `arcs` has a list for each guard, or None until a zone meets that guard."""
+cdef class Location:
+    """A discrete state. `edges` has a list for each guard, or None until a zone meets it."""
 
     cdef readonly tuple row, tags
     cdef readonly bint is_urgent  # whether time cannot pass
-    cdef readonly list arcs, zones
+    cdef readonly list edges, zones
     cdef bytes guards
     cdef i64 n, arrivals
 
     def __init__(self, tuple row, tuple tags, bytes guards, bint is_urgent):
         self.row, self.tags, self.guards, self.is_urgent = row, tags, guards, is_urgent
         self.n = len(tags) + 1
-        self.arcs = [None] * (len(guards) // sizeof(Guard))
+        self.edges = [None] * (len(guards) // sizeof(Guard))
         self.zones = []
 
 
 @cython.final
 @cython.trashcan(True)
 cdef class Zone:
-    """The successor of `parent` by `arc`, together with the zones in `parts`."""
+    """The successor of `parent` by `edge`, together with the zones in `parts`."""
 
-    cdef readonly Place place
+    cdef readonly Location location
     cdef readonly i64 depth
     cdef bytearray matrix
     cdef Zone parent
-    cdef tuple arc
+    cdef tuple edge
     cdef list parts
     cdef bint is_queued
 
     cdef bytearray guarded(self, i64 index):
-        """Return a copy of the part of the zone that meets a guard of its place, or None."""
-        cdef Guard guard = (<const Guard *> <const char *> self.place.guards)[index]
+        """Return a copy of the part of the zone that meets a guard of its location, or None."""
+        cdef Guard guard = (<const Guard *> <const char *> self.location.guards)[index]
         if entries(self.matrix)[guard.variable] + guard.bound < 0:
             return None
         matrix = bytearray(self.matrix)
-        constrain(entries(matrix), self.place.n, guard.variable, 0, guard.bound)
+        constrain(entries(matrix), self.location.n, guard.variable, 0, guard.bound)
         return matrix
 
     cdef bytearray predecessors(self, bytearray point):
-        """Return the part of `parent` from which `arc` and a wait lead to the point, or None."""
-        cdef const Origin *origin = <const Origin *> <const char *> <bytes> self.arc[1]
-        cdef i64 i, j, bound, n = self.place.n
-        matrix = self.parent.guarded(self.arc[2])
+        """Return the part of `parent` from which `edge` and a wait lead to the point, or None."""
+        cdef const Origin *origin = <const Origin *> <const char *> <bytes> self.edge[1]
+        cdef i64 i, j, bound, n = self.location.n
+        matrix = self.parent.guarded(self.edge[2])
         for i in range(n):
-            for j in range(not self.place.is_urgent, n):  # waiting lowers every variable but 0
+            for j in range(not self.location.is_urgent, n):  # waiting lowers every variable but 0
                 bound = entries(point)[i * n + j] + origin[j].high - origin[i].low
                 if not constrain(
-                    entries(matrix), self.parent.place.n, origin[i].old, origin[j].old, bound
+                    entries(matrix), self.parent.location.n, origin[i].old, origin[j].old, bound
                 ):
                     return None
         return matrix
 
 
-cdef bytearray successor(bytearray matrix, i64 size, tuple arc):
-    """Return the zone after an arc and any wait. `matrix` has `size` variables, and is guarded."""
-    cdef Place target = arc[0]
-    cdef const Origin *origin = <const Origin *> <const char *> <bytes> arc[1]
+cdef bytearray successor(bytearray matrix, i64 size, tuple edge):
+    """Return the zone after an edge and any wait. `matrix` has `size` variables, and is guarded."""
+    cdef Location target = edge[0]
+    cdef const Origin *origin = <const Origin *> <const char *> <bytes> edge[1]
     cdef i64 i, j, n = target.n
     after = bytearray(n * n * sizeof(i64))
     cdef i64 *z = entries(after)
@@ -161,22 +162,22 @@ cdef bytearray successor(bytearray matrix, i64 size, tuple arc):
 
 @cython.final
 cdef class ZoneQueue:
-    """Finds the zones of all places. With `uses_hulls`, a place has one zone, which grows.
+    """Finds the zones of all locations. With `uses_hulls`, a location has one zone, which grows.
 
-    `find_arcs(zone, guard)` returns the arcs under a guard of the zone's place.
+    `find_edges(zone, guard)` returns the edges under a guard of the zone's location.
     """
 
-    cdef object find_arcs
+    cdef object find_edges
     cdef bint uses_hulls
     cdef readonly list waiting  # a heap
     cdef readonly i64 stored, covered, work, depth
     cdef i64 serial
 
-    def __init__(self, Place start, find_arcs, bint uses_hulls):
-        """Begin at `start`, which is not counted. Its arcs lead to the initial states."""
+    def __init__(self, Location start, find_edges, bint uses_hulls):
+        """Begin at `start`, which is not counted. Its edges lead to the initial states."""
         cdef Zone root = Zone()
-        root.place, root.matrix, root.depth = start, bytearray(sizeof(i64)), -1
-        self.find_arcs, self.uses_hulls, self.waiting = find_arcs, uses_hulls, []
+        root.location, root.matrix, root.depth = start, bytearray(sizeof(i64)), -1
+        self.find_edges, self.uses_hulls, self.waiting = find_edges, uses_hulls, []
         self.enqueue(root)
 
     def next_depth(self):
@@ -185,59 +186,59 @@ cdef class ZoneQueue:
     def expand_next(self):
         """Add the successors of the next zone. The queue must not be empty."""
         cdef Zone zone = heappop(self.waiting)[2]
-        cdef Place place = zone.place
+        cdef Location location = zone.location
         cdef i64 guard
         if not zone.is_queued:  # a larger zone has replaced it
             return
         zone.is_queued = False
-        for guard in range(len(place.arcs)):
+        for guard in range(len(location.edges)):
             if (matrix := zone.guarded(guard)) is not None:
-                if place.arcs[guard] is None:
-                    place.arcs[guard] = self.find_arcs(zone, guard)
-                for arc in <list> place.arcs[guard]:
-                    self.add(successor(matrix, place.n, arc), zone, arc)
+                if location.edges[guard] is None:
+                    location.edges[guard] = self.find_edges(zone, guard)
+                for edge in <list> location.edges[guard]:
+                    self.add(successor(matrix, location.n, edge), zone, edge)
 
     cdef void enqueue(self, Zone zone) except *:
-        # Breadth first, but a place with many zones waits, so that new places are found early.
+        # Breadth first, but a location with many zones waits, so that new ones are found early.
         self.serial += 1
         zone.is_queued = True
-        heappush(self.waiting, (zone.depth + zone.place.arrivals, self.serial, zone))
-        zone.place.arrivals += 1
+        heappush(self.waiting, (zone.depth + zone.location.arrivals, self.serial, zone))
+        zone.location.arrivals += 1
 
-    cdef void add(self, bytearray matrix, Zone parent, tuple arc) except *:
-        cdef Place place = arc[0]
-        cdef Zone zone = self.cover(place, matrix)
-        self.work += SUCCESSOR_WORK + len(place.zones)
+    cdef void add(self, bytearray matrix, Zone parent, tuple edge) except *:
+        cdef Location location = edge[0]
+        cdef Zone zone = self.cover(location, matrix)
+        self.work += SUCCESSOR_WORK + len(location.zones)
         if zone is not None:
             return
-        if self.uses_hulls and place.zones:
-            zone = place.zones[0]
-            enclose(entries(zone.matrix), entries(matrix), place.n)
+        if self.uses_hulls and location.zones:
+            zone = location.zones[0]
+            enclose(entries(zone.matrix), entries(matrix), location.n)
             if not zone.is_queued:
                 self.enqueue(zone)
             return
         zone = Zone()
-        zone.place, zone.matrix, zone.parent, zone.arc = place, matrix, parent, arc
+        zone.location, zone.matrix, zone.parent, zone.edge = location, matrix, parent, edge
         zone.depth = parent.depth + 1
         while self.absorb(zone):
             pass
-        place.zones.append(zone)
+        location.zones.append(zone)
         self.stored += 1
         self.depth = max(self.depth, zone.depth)
         self.enqueue(zone)
 
-    cdef Zone cover(self, Place place, bytearray matrix):
-        """Return a zone of the place that contains the matrix, or None."""
+    cdef Zone cover(self, Location location, bytearray matrix):
+        """Return a zone of the location that contains the matrix, or None."""
         cdef Zone zone
-        for zone in reversed(place.zones):
-            if is_within(entries(matrix), entries(zone.matrix), place.n):
+        for zone in reversed(location.zones):
+            if is_within(entries(matrix), entries(zone.matrix), location.n):
                 return zone
         return None
 
     cdef bint absorb(self, Zone zone) except -1:
-        """Remove each zone of the place that `zone` can take in exactly. True if it has grown."""
-        cdef list zones = zone.place.zones
-        cdef i64 k, n = zone.place.n
+        """Remove the location's zones that `zone` can take in exactly. True if it has grown."""
+        cdef list zones = zone.location.zones
+        cdef i64 k, n = zone.location.n
         cdef i64 *z = entries(zone.matrix)
         cdef Zone other
         self.work += 4 * len(zones)
@@ -253,39 +254,40 @@ cdef class ZoneQueue:
                     return True
         return False
 
-    def edges(self, Zone zone):
-        """Return each arc that a zone can take, with the zone it leads to. [] if it is queued."""
-        cdef Place place = zone.place
+    def successors(self, Zone zone):
+        """Return each edge that a zone can take, with the zone it leads to. [] if it is queued."""
+        cdef Location location = zone.location
         cdef i64 guard
         if zone.is_queued:
             return []
         return [
-            (arc, self.cover(arc[0], successor(matrix, place.n, arc)))
-            for guard in range(len(place.arcs))
+            (edge, self.cover(edge[0], successor(matrix, location.n, edge)))
+            for guard in range(len(location.edges))
             if (matrix := zone.guarded(guard)) is not None
-            for arc in place.arcs[guard]
+            for edge in location.edges[guard]
         ]
 
     def path(self, Zone zone, i64 guard=0):
-        """Return the places and arcs that lead to where a zone meets a guard, from the start on.
+        """Return the locations and edges from the start to where a zone meets a guard.
 
         Only a part of a united zone may come from its parent, so one point is traced back. In a
-        hull, no path need lead to that point, and the arcs that first reached each place are taken.
+        hull, no path need lead to that point, so the edges that first reached each location are
+        taken.
         """
         cdef Zone part
         steps = []
-        point = as_point(zone.guarded(guard), zone.place.n)
+        point = as_point(zone.guarded(guard), zone.location.n)
         while zone.parent is not None:
             if not self.uses_hulls:
                 if (earlier := zone.predecessors(point)) is None:
                     for part in zone.parts:
-                        if is_within(entries(point), entries(part.matrix), part.place.n):
+                        if is_within(entries(point), entries(part.matrix), part.location.n):
                             zone = part
                             break
                     else:
                         raise AssertionError("a zone has a point that none of its parts has")
                     continue
-                point = as_point(earlier, zone.parent.place.n)
-            steps.append((zone.parent.place, zone.arc))
+                point = as_point(earlier, zone.parent.location.n)
+            steps.append((zone.parent.location, zone.edge))
             zone = zone.parent
         return steps[::-1]

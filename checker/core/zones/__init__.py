@@ -1,19 +1,27 @@
-"""Check a timed network with zones, whose number does not depend on the ratios of its durations.
+"""Check a timed network as a timed automaton, by a forward search of its zone graph.
 
-An *item* is a running timer, or a message under way. A *place* is a state without the countdowns
-of its items. A *zone* is a convex set of the times that remain for the items of a place, given by
-a bound on the difference of each two. An *arc* is a step from one place to another.
+This is the technique of UPPAAL. The number of zones, unlike that of states with ticks, does not
+depend on the ratios of the durations. A *location* is a state without its countdowns, and an edge
+is a step between two locations. Each running timer and each message under way has a clock. A
+*zone* is a convex set of clock values, stored as a difference bound matrix.
 
-*Exact* zones have just the times that executions reach. A *hull* is one zone around all exact zones
-of a place. Hulls are far fewer, but add executions. So what holds in them holds, but what they
-reach must be confirmed.
+Ours differs from the textbook in three ways:
+
+* The automaton is not given. Its locations and edges are found by running the model's steps, and
+  each location has its own set of clocks.
+* Clocks count down from a finite duration to 0, so zones need no extrapolation.
+* The first search over-approximates: it keeps only the *convex hull* of each location's zones.
+  Hulls are far fewer, but add executions. So a property that holds in them holds, but what they
+  reach must be confirmed with exact zones.
+
+The modules, from the top:
 
 * `check.py` turns from ticks to zones and back, if `coverage.py` allows.
 * `joining.py` searches with hulls, and then with exact zones.
 * `stage.py` makes the result of one search with zones, and audits it.
-* `search.py` runs that search, over the places and arcs of `places.py`.
+* `search.py` runs that search, over the locations and edges of `automaton.py`.
 * `cycles.py` looks for fair cycles among the zones.
-* `paths.py` turns arcs into the steps of a trace.
+* `paths.py` turns edges into the steps of a trace.
 
 The matrices are in `native/kernels/zones.pxi`.
 """

@@ -22,7 +22,7 @@ from roamcheck.model.compiler.faults.ticks import without_widening
 from roamcheck.nodes.errors import RoamcheckError
 from roamcheck.nodes.learned import Learned
 
-from .places import Unsupported
+from .automaton import Unsupported
 from .stage import ZoneStage, doubts_in
 
 # The limit, unless the user sets one. A zone costs far more than a state of ticks, which come next.

@@ -2,7 +2,7 @@
 
 The model's tick exceeds every duration, so its steps may come in any order. The replay of the
 trace gives them their real times, or shows that they have none (`traces/timing.py`). A tick is
-taken only where the model needs one, to make the deferred items overdue.
+taken only where the model needs one, to make the deferred events overdue.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from roamcheck.checker.counterexamples.traces.countdowns import without_countdow
 from roamcheck.checker.verdicts.verdict import Counterexample, StepFailed, nontermination
 from roamcheck.model.compiler.steps import action_of
 from roamcheck.model.interface import Disabled, State, failed_constraint, fire
-from roamcheck.native.extension import Place
+from roamcheck.native.extension import Location
 from roamcheck.nodes.errors import HandlerError, ReplayMismatch
 from roamcheck.nodes.violation import Violation
 
-from .places import WAITS, timer_of
+from .automaton import WAITS, timer_of
 from .search import Finding, Path, Raised, ZoneSearch
 
 
@@ -26,20 +26,20 @@ class Walk:
 
     def __init__(self, search: ZoneSearch, path: Path) -> None:
         self.model = search.model
-        self.places = search.places
+        self.automaton = search.automaton
         self.initial = path[0][1][3]
         self.state = self.model.initial_states[self.initial]
         self.steps: list[int] = []
         self.follow(path[1:])
 
     def follow(self, path: Path) -> None:
-        for place, (target, _, guard, index) in path:
+        for location, (target, _, guard, index) in path:
             if index == WAITS:
                 continue
             if failed_constraint(self.model.steps[index], self.state):
                 self.tick()
-            expected = without_countdowns(self.model, self.places.state(target.row))
-            for number, after in self.outcomes(place, guard, index):
+            expected = without_countdowns(self.model, self.automaton.state(target.row))
+            for number, after in self.outcomes(location, guard, index):
                 if isinstance(after, tuple) and without_countdowns(self.model, after) == expected:
                     self.steps.append(number)
                     self.state = after
@@ -48,14 +48,14 @@ class Walk:
                 raise ReplayMismatch(f"{self.model.steps[index]} has no such outcome")
 
     def outcomes(
-        self, place: Place, guard: int, index: int
+        self, location: Location, guard: int, index: int
     ) -> Iterator[tuple[int, State | HandlerError]]:
-        """Yield the steps that may stand for a step of a place, each with its result.
+        """Yield the steps that may stand for a step of a location, each with its result.
 
-        An action numbers its outcomes by the items that are ready, and here all are.
+        An action numbers its outcomes by the events that are ready, and here all are.
         """
         wanted = self.model.steps[index]
-        timer = timer_of(wanted, self.places.state(self.places.source(place, guard)))
+        timer = timer_of(wanted, self.automaton.state(self.automaton.source(location, guard)))
         for number, step in enumerate(self.model.steps):
             if action_of(step) == action_of(wanted):
                 try:
@@ -93,7 +93,7 @@ def counterexample(search: ZoneSearch, finding: Finding, ends_at_rest: bool) -> 
 def failure(search: ZoneSearch, raised: Raised) -> StepFailed:
     """Return the steps to a handler's exception. Raises ReplayMismatch."""
     walk = Walk(search, search.queue.path(raised.zone, raised.guard))
-    for number, after in walk.outcomes(raised.zone.place, raised.guard, raised.step):
+    for number, after in walk.outcomes(raised.zone.location, raised.guard, raised.step):
         if isinstance(after, HandlerError):
             step = search.model.steps[number]
             return StepFailed(step, number, walk.initial, tuple(walk.steps), after)

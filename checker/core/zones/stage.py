@@ -43,12 +43,12 @@ from roamcheck.nodes.learned import COMMON_CLOCK
 from roamcheck.nodes.warning_codes import Code, CodedWarning
 
 from . import paths
+from .automaton import NeedsDeadlines, Unsupported
 from .coverage import left_to_ticks, suits_zones
 from .cycles import ZoneCycles
-from .places import NeedsDeadlines, Unsupported
 from .search import Raised, ZoneSearch
 
-# Hulls grow in place, so their number does not bound the work. This many comparisons count as one.
+# A hull keeps growing, so a count of hulls bounds no work. This many comparisons count as one.
 WORK_PER_STATE = 2_000
 FEW_ZONES = 5_000  # a search is not cut short before this many zones, though it could be
 LEFT_OPEN = Unknown("zones have not decided this")
@@ -64,7 +64,7 @@ class ZoneStage(NetworkCheck):
     uses_hulls = True
     settled: Mapping[str, PropertyResult] = frozendict()  # by earlier stages
     reliances: Mapping[str, Reliance] = frozendict()
-    hulls: ZoneStage | None = None  # the stage before this one, if it has seen all places
+    hulls: ZoneStage | None = None  # the stage before this one, if it has seen all locations
     exploration: Exploration
     gaps: Gaps
     counts_to_deadlines = False
@@ -168,7 +168,7 @@ class ZoneStage(NetworkCheck):
                     doubted.add(prop.name)
             except MemoryError, RebuildModel:
                 raise
-            except Exception:  # a predicate may raise in a place to which no execution returns
+            except Exception:  # a predicate may raise in a location to which no execution returns
                 doubted.add(prop.name)
         return doubted
 

@@ -17,8 +17,8 @@ import roamcheck
 from roamcheck import Change, Network, check, load, native
 from roamcheck.checker.core.networks.builder import NetworkBuilder
 from roamcheck.checker.core.results.replay import build_trace
+from roamcheck.checker.core.zones import automaton, joining, paths, search
 from roamcheck.checker.core.zones import check as timed
-from roamcheck.checker.core.zones import joining, paths, places, search
 from roamcheck.checker.core.zones.coverage import left_to_ticks
 from roamcheck.checker.core.zones.cycles import ZoneCycles
 from roamcheck.checker.counterexamples.traces.countdowns import without_countdowns
@@ -65,7 +65,7 @@ OTHER_ENGINES_OPTIONS = (
 )
 
 
-def places_of(model, states):
+def locations_of(model, states):
     plain = (without_countdowns(model, tuple(map(unmarked, state))) for state in states)
     return {tuple(map(identity, state.values())) for state in plain}
 
@@ -80,13 +80,13 @@ def by_ticks(system):
         if found.failed:
             raise found.failed.cause
         traced = {*found.paths} - left_to_ticks(check, model)
-        return found.complete and (places_of(model, ticks.states), traced)
+        return found.complete and (locations_of(model, ticks.states), traced)
 
     return check.builder.with_model(explore)
 
 
 def by_zones(system, uses_hulls, counts_to_deadlines):
-    """Return the places that zones reach, and the properties that they do not prove."""
+    """Return the locations that zones reach, and the properties that they do not prove."""
     builder = NetworkBuilder(system.with_learned(joining.FOR_ZONES))
 
     def explore(model):
@@ -102,13 +102,13 @@ def by_zones(system, uses_hulls, counts_to_deadlines):
         lasting = [prop for prop in zones.open if prop.kind in LIVENESS_KINDS]
         doubted = {p.name for p in lasting if cycles.refutation(p)}
         doubted |= {p.name for p in lasting if p.traps and cycles.may_be_trapped(p)}
-        states = (zones.places.state(zone.place.row) for zone in zones.zones())
-        return places_of(model, states), {*zones.findings}, doubted
+        states = (zones.automaton.state(zone.location.row) for zone in zones.zones())
+        return locations_of(model, states), {*zones.findings}, doubted
 
     try:
         return builder.with_model(explore)
     except Exception as error:
-        if not isinstance(error.__cause__, places.NeedsDeadlines):
+        if not isinstance(error.__cause__, automaton.NeedsDeadlines):
             raise
         return by_zones(system, uses_hulls, True)
 
@@ -122,7 +122,7 @@ def compare(seed, features):
     for uses_hulls, counts_to_deadlines in product((False, True), repeat=2):
         try:
             reached, found, doubted = by_zones(system, uses_hulls, counts_to_deadlines)
-        except places.Unsupported:
+        except automaton.Unsupported:
             return False
         where = f"{features}, seed {seed}"
         assert reached >= states, where
@@ -255,7 +255,7 @@ def test_the_comparison_catches_a_fault_in_the_kernel(fault, tmp_path, monkeypat
     subprocess.run(compiler, cwd=tmp_path, check=True)
     spec = spec_from_file_location("faulty", library)
     spec.loader.exec_module(faulty := module_from_spec(spec))
-    monkeypatch.setattr(places, "Place", faulty.Place)
+    monkeypatch.setattr(automaton, "Location", faulty.Location)
     monkeypatch.setattr(search, "ZoneQueue", faulty.ZoneQueue)
     with nullcontext() if old == new else pytest.raises((AssertionError, RoamcheckError)):
         compare_batch(0)

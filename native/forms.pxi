@@ -320,7 +320,7 @@ cdef class ThawerCore:
     cdef public object root, references, sets
     cdef public tuple records
     cdef public bint is_first_pass
-    cdef public Py_ssize_t gaps
+    cdef public Py_ssize_t deferrals
     cdef public list tables, layouts, objects
     cdef dict named  # `references.objects`
     cdef object unbuilt_mark, building_mark, layout_of
@@ -349,15 +349,15 @@ cdef class ThawerCore:
 
     def first_pass(self):
         cdef set postponed = set()
-        cdef Py_ssize_t number, gaps_before
+        cdef Py_ssize_t number, deferrals_before
         for number in reversed(range(len(self.records))):
-            gaps_before = self.gaps
+            deferrals_before = self.deferrals
             value = self.objects[number]
             if value is self.unbuilt_mark:
                 self.complete(number)
             else:
                 self.common_fill(value, self.records[number], self.layouts[number], 0)
-            if self.gaps != gaps_before:
+            if self.deferrals != deferrals_before:
                 postponed.add(number)
         return postponed
 
@@ -416,7 +416,7 @@ cdef class ThawerCore:
 
     cdef inline_value(self, tuple record, int depth):
         """Return the object of a record that is part of another term."""
-        cdef Py_ssize_t gaps_before = self.gaps
+        cdef Py_ssize_t deferrals_before = self.deferrals
         cdef tuple content = record[2]
         layout = self.common_layout(record)
         base = layout.base
@@ -424,7 +424,7 @@ cdef class ThawerCore:
             value = self.create_empty(layout)
         elif base is tuple:
             items = self.common_values(content, depth)
-            if self.gaps != gaps_before:
+            if self.deferrals != deferrals_before:
                 return self.unbuilt_mark
             value = base.__new__(layout.kind, items[1:])
         elif base is frozenset and self.is_first_pass and has_no_links(content, MAX_TERM_DEPTH):

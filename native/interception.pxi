@@ -28,14 +28,14 @@ cdef extern from "interception.h":
     ItemSetter* item_setter_slot(object)
 
 # By trampoline. An entry outlives `restore_functions`, since another thread may be in the call.
-cdef MethodDefinition* diverted_definitions[TRAMPOLINE_COUNT]
-cdef AnyMethod diverted_originals[TRAMPOLINE_COUNT]
-cdef list diverted_listeners = []
-cdef dict diverted_setters = {}  # by class: the address of the original, and the listener
+cdef MethodDefinition* hooked_definitions[TRAMPOLINE_COUNT]
+cdef AnyMethod hooked_originals[TRAMPOLINE_COUNT]
+cdef list hooked_listeners = []
+cdef dict hooked_setters = {}  # by class: the address of the original, and the listener
 cdef dict audit_listeners = None
 
 
-def divert_function(function, listener):
+def intercept_function(function, listener):
     """Call `listener(self, *arguments)` before each call of a C function or method.
 
     The call goes ahead if that returns None. Otherwise the listener's result is its result.
@@ -43,46 +43,47 @@ def divert_function(function, listener):
     cdef MethodDefinition* definition = method_definition(function)
     cdef Py_ssize_t index = 0
     if definition == NULL:
-        return function.__name__ == "__setitem__" and divert_setter(function.__objclass__, listener)
-    while index < len(diverted_listeners) and diverted_definitions[index] != definition:
+        is_setter = function.__name__ == "__setitem__"
+        return is_setter and intercept_setter(function.__objclass__, listener)
+    while index < len(hooked_listeners) and hooked_definitions[index] != definition:
         index += 1
     if index == TRAMPOLINE_COUNT:
         raise OverflowError("there is no trampoline left")
-    if index == len(diverted_listeners):
-        diverted_definitions[index] = definition
-        diverted_originals[index] = <AnyMethod>definition.ml_meth
-        diverted_listeners.append(listener)
+    if index == len(hooked_listeners):
+        hooked_definitions[index] = definition
+        hooked_originals[index] = <AnyMethod>definition.ml_meth
+        hooked_listeners.append(listener)
     definition.ml_meth = <void*>TRAMPOLINES[index]
     return True
 
 
-cdef bint divert_setter(kind, listener) except -1:
+cdef bint intercept_setter(kind, listener) except -1:
     """`x[key] = value` and `del x[key]` call a slot of the class, and no method."""
     cdef ItemSetter* slot = item_setter_slot(kind)
-    diverted_setters.setdefault(kind, (<size_t>slot[0], listener))
-    slot[0] = set_diverted
+    hooked_setters.setdefault(kind, (<size_t>slot[0], listener))
+    slot[0] = set_hooked
     return True
 
 
-cdef int set_diverted(PyObject* owner, PyObject* key, PyObject* value) except -1:
+cdef int set_hooked(PyObject* owner, PyObject* key, PyObject* value) except -1:
     for kind in type(<object>owner).__mro__:
-        if kind in diverted_setters:
+        if kind in hooked_setters:
             break
-    original, listener = diverted_setters[kind]
+    original, listener = hooked_setters[kind]
     listener(<object>owner)
     return (<ItemSetter><size_t>original)(owner, key, value)
 
 
 def restore_functions():
     cdef Py_ssize_t index
-    for kind, (original, _) in diverted_setters.items():
+    for kind, (original, _) in hooked_setters.items():
         item_setter_slot(kind)[0] = <ItemSetter><size_t>original
-    for index in range(len(diverted_listeners)):
-        diverted_definitions[index].ml_meth = <void*>diverted_originals[index]
+    for index in range(len(hooked_listeners)):
+        hooked_definitions[index].ml_meth = <void*>hooked_originals[index]
 
 
-cdef object call_diverted(int index, PyObject* owner, void* a, void* b, void* c, void* d):
-    cdef int flags = diverted_definitions[index].ml_flags
+cdef object call_hooked(int index, PyObject* owner, void* a, void* b, void* c, void* d):
+    cdef int flags = hooked_definitions[index].ml_flags
     cdef PyObject** vector = <PyObject**>(b if flags & METH_METHOD else a)
     cdef Py_ssize_t count = <Py_ssize_t>(c if flags & METH_METHOD else b)
     cdef Py_ssize_t position
@@ -94,11 +95,11 @@ cdef object call_diverted(int index, PyObject* owner, void* a, void* b, void* c,
         arguments.extend(<object>a)
     elif flags & METH_O:
         arguments.append(<object>a)
-    result = diverted_listeners[index](*arguments)
-    return diverted_originals[index](owner, a, b, c, d) if result is None else result
+    result = hooked_listeners[index](*arguments)
+    return hooked_originals[index](owner, a, b, c, d) if result is None else result
 
 
-on_trampoline = call_diverted
+on_trampoline = call_hooked
 
 
 def add_audit_listeners(dict listeners not None):

@@ -32,14 +32,14 @@ static PyObject *current_set_listener(void) {
     return Py_NewRef(set_listener ? set_listener : Py_None);
 }
 
-static int is_heard(PyObject *value) {
+static int is_observed(PyObject *value) {
     return set_listener && PyAnySet_Check(value) && PySet_GET_SIZE(value) > 1
         && PyThreadState_Get()->tracing <= listener_depth;
 }
 
 /* Return an iterator in the order that the listener chooses, or None for the set's own order. */
 static PyObject *chosen_order(PyObject *set, int read) {
-    PyObject *frame = is_heard(set) ? (PyObject *)PyEval_GetFrame() : NULL;
+    PyObject *frame = is_observed(set) ? (PyObject *)PyEval_GetFrame() : NULL;
     if (!frame) Py_RETURN_NONE;
     PyThreadState *thread = PyThreadState_Get();
     PyObject *listener = set_listener;
@@ -51,12 +51,12 @@ static PyObject *chosen_order(PyObject *set, int read) {
     return members;
 }
 
-static PyObject *heard_iter(PyObject *set) {
+static PyObject *wrapped_iter(PyObject *set) {
     PyObject *members = chosen_order(set, READ_LOOP);
     return members == Py_None ? plain_iter(set) : members;
 }
 
-static PyObject *heard_pop(PyObject *set, PyObject *unused) {
+static PyObject *wrapped_pop(PyObject *set, PyObject *unused) {
     PyObject *members = chosen_order(set, READ_POP);
     if (!members || members == Py_None) return members ? plain_pop(set, unused) : NULL;
     PyObject *first = PyObject_CallMethod(members, "__next__", NULL);
@@ -65,8 +65,8 @@ static PyObject *heard_pop(PyObject *set, PyObject *unused) {
     return first;
 }
 
-static PyObject *heard_repr(PyObject *set) {
-    if (!is_heard(set)) return plain_repr(set);
+static PyObject *wrapped_repr(PyObject *set) {
+    if (!is_observed(set)) return plain_repr(set);
     int is_nested = Py_ReprEnter(set); /* a member may show its set */
     if (is_nested) return is_nested < 0 ? NULL : plain_repr(set);
     PyObject *text = chosen_order(set, READ_TEXT);
@@ -81,23 +81,23 @@ static PyObject *heard_repr(PyObject *set) {
 }
 
 static PyObject *with_iterator(binaryfunc function, PyObject *list, PyObject *source) {
-    if (!is_heard(source)) return function(list, source);
+    if (!is_observed(source)) return function(list, source);
     PyObject *members = PyObject_GetIter(source);
     if (members) Py_SETREF(members, function(list, members));
     return members;
 }
 
-static PyObject *heard_extend(PyObject *list, PyObject *source) {
+static PyObject *wrapped_extend(PyObject *list, PyObject *source) {
     return with_iterator(plain_extend, list, source);
 }
 
-static PyObject *heard_concat(PyObject *list, PyObject *source) {
+static PyObject *wrapped_concat(PyObject *list, PyObject *source) {
     return with_iterator(plain_concat, list, source);
 }
 
-/* A subclass of `list` is built by this, and `list` itself by `heard_list`. */
-static int heard_list_init(PyObject *list, PyObject *args, PyObject *keywords) {
-    if (PyTuple_GET_SIZE(args) != 1 || !is_heard(PyTuple_GET_ITEM(args, 0)))
+/* A subclass of `list` is built by this, and `list` itself by `wrapped_list`. */
+static int wrapped_list_init(PyObject *list, PyObject *args, PyObject *keywords) {
+    if (PyTuple_GET_SIZE(args) != 1 || !is_observed(PyTuple_GET_ITEM(args, 0)))
         return plain_list_init(list, args, keywords);
     PyObject *given = Py_BuildValue("(N)", PyObject_GetIter(PyTuple_GET_ITEM(args, 0)));
     int status = given ? plain_list_init(list, given, keywords) : -1;
@@ -105,16 +105,16 @@ static int heard_list_init(PyObject *list, PyObject *args, PyObject *keywords) {
     return status;
 }
 
-static PyObject *heard_list(PyObject *kind, PyObject *const *args, size_t flags, PyObject *names) {
-    if (names || PyVectorcall_NARGS(flags) != 1 || !is_heard(args[0]))
+static PyObject *wrapped_list(PyObject *kind, PyObject *const *args, size_t flags, PyObject *names) {
+    if (names || PyVectorcall_NARGS(flags) != 1 || !is_observed(args[0]))
         return plain_list(kind, args, flags, names);
     PyObject *members = PyObject_GetIter(args[0]);
     if (members) Py_SETREF(members, plain_list(kind, &members, 1, NULL));
     return members;
 }
 
-static PyObject *heard_fromkeys(PyObject *kind, PyObject *const *args, Py_ssize_t count) {
-    if (count < 1 || count > 2 || !is_heard(args[0])) return plain_fromkeys(kind, args, count);
+static PyObject *wrapped_fromkeys(PyObject *kind, PyObject *const *args, Py_ssize_t count) {
+    if (count < 1 || count > 2 || !is_observed(args[0])) return plain_fromkeys(kind, args, count);
     PyObject *given[2] = {PyObject_GetIter(args[0]), args[count - 1]};
     if (given[0]) Py_SETREF(given[0], plain_fromkeys(kind, given, count));
     return given[0];
@@ -134,9 +134,9 @@ static int has_one_sorted_order(PyObject *set) {
     return are_strings || are_ints;
 }
 
-static PyObject *heard_sorted(PyObject *module, PyObject *const *args, Py_ssize_t count, PyObject *names) {
+static PyObject *wrapped_sorted(PyObject *module, PyObject *const *args, Py_ssize_t count, PyObject *names) {
     Py_ssize_t keywords = names ? PyTuple_GET_SIZE(names) : 0; /* `key` and `reverse` */
-    if (count != 1 || keywords > 2 || !is_heard(args[0]) || (!keywords && has_one_sorted_order(args[0])))
+    if (count != 1 || keywords > 2 || !is_observed(args[0]) || (!keywords && has_one_sorted_order(args[0])))
         return plain_sorted(module, args, count, names);
     PyObject *given[3] = {PyObject_GetIter(args[0])};
     memcpy(given + 1, args + 1, keywords * sizeof(PyObject *));
@@ -145,7 +145,7 @@ static PyObject *heard_sorted(PyObject *module, PyObject *const *args, Py_ssize_
 }
 
 /* The pickler in C reads the tables of the sets inside a value. The one in Python iterates. */
-static PyObject *heard_dumps(PyObject *module, PyObject *const *args, Py_ssize_t count, PyObject *names) {
+static PyObject *wrapped_dumps(PyObject *module, PyObject *const *args, Py_ssize_t count, PyObject *names) {
     PyObject *data = plain_dumps(module, args, count, names);
     if (!data || !set_listener || PyThreadState_Get()->tracing > listener_depth) return data;
     const char *bytes = PyBytes_AS_STRING(data);
@@ -180,13 +180,13 @@ static int wrap_descriptor(PyTypeObject *kind, const char *name, void *wrapper) 
 /* Wrap the slots of an existing class of sets or lists, which has its own copies of them. */
 static void wrap_slots(PyObject *class) {
     PyTypeObject *kind = (PyTypeObject *)class;
-    if (kind->tp_iter == plain_iter) kind->tp_iter = heard_iter;
-    if (kind->tp_repr == plain_repr) kind->tp_repr = heard_repr;
-    if (kind->tp_init == plain_list_init) kind->tp_init = heard_list_init;
+    if (kind->tp_iter == plain_iter) kind->tp_iter = wrapped_iter;
+    if (kind->tp_repr == plain_repr) kind->tp_repr = wrapped_repr;
+    if (kind->tp_init == plain_list_init) kind->tp_init = wrapped_list_init;
     if (kind->tp_as_sequence && kind->tp_as_sequence->sq_inplace_concat == plain_concat)
-        kind->tp_as_sequence->sq_inplace_concat = heard_concat;
+        kind->tp_as_sequence->sq_inplace_concat = wrapped_concat;
     if (kind->tp_as_number && kind->tp_as_number->nb_inplace_add == plain_concat)
-        kind->tp_as_number->nb_inplace_add = heard_concat;
+        kind->tp_as_number->nb_inplace_add = wrapped_concat;
 }
 
 static PyObject *plain_set_iterator(PyObject *set) {
@@ -203,18 +203,18 @@ static int wrap_set_reads(PyMethodDef *sorted, PyMethodDef *dumps) {
     plain_concat = PyList_Type.tp_as_sequence->sq_inplace_concat;
     plain_list_init = PyList_Type.tp_init;
     plain_list = PyList_Type.tp_vectorcall;
-    PyList_Type.tp_vectorcall = heard_list;
+    PyList_Type.tp_vectorcall = wrapped_list;
     return is_wrapped =
-        (plain_sorted = wrap_method(sorted, "sorted", METH_FASTCALL | METH_KEYWORDS, heard_sorted))
-        && (plain_dumps = wrap_method(dumps, "dumps", METH_FASTCALL | METH_KEYWORDS, heard_dumps))
-        && (plain_pop = wrap_method(PySet_Type.tp_methods, "pop", METH_NOARGS, heard_pop))
-        && (plain_extend = wrap_method(PyList_Type.tp_methods, "extend", METH_O, heard_extend))
-        && (plain_fromkeys = wrap_method(PyDict_Type.tp_methods, "fromkeys", METH_FASTCALL, heard_fromkeys))
-        && plain_fromkeys == wrap_method(PyFrozenDict_Type.tp_methods, "fromkeys", METH_FASTCALL, heard_fromkeys)
-        && wrap_descriptor(&PySet_Type, "__iter__", heard_iter)
-        && wrap_descriptor(&PySet_Type, "__repr__", heard_repr)
-        && wrap_descriptor(&PyFrozenSet_Type, "__iter__", heard_iter)
-        && wrap_descriptor(&PyFrozenSet_Type, "__repr__", heard_repr)
-        && wrap_descriptor(&PyList_Type, "__iadd__", heard_concat)
-        && wrap_descriptor(&PyList_Type, "__init__", heard_list_init);
+        (plain_sorted = wrap_method(sorted, "sorted", METH_FASTCALL | METH_KEYWORDS, wrapped_sorted))
+        && (plain_dumps = wrap_method(dumps, "dumps", METH_FASTCALL | METH_KEYWORDS, wrapped_dumps))
+        && (plain_pop = wrap_method(PySet_Type.tp_methods, "pop", METH_NOARGS, wrapped_pop))
+        && (plain_extend = wrap_method(PyList_Type.tp_methods, "extend", METH_O, wrapped_extend))
+        && (plain_fromkeys = wrap_method(PyDict_Type.tp_methods, "fromkeys", METH_FASTCALL, wrapped_fromkeys))
+        && plain_fromkeys == wrap_method(PyFrozenDict_Type.tp_methods, "fromkeys", METH_FASTCALL, wrapped_fromkeys)
+        && wrap_descriptor(&PySet_Type, "__iter__", wrapped_iter)
+        && wrap_descriptor(&PySet_Type, "__repr__", wrapped_repr)
+        && wrap_descriptor(&PyFrozenSet_Type, "__iter__", wrapped_iter)
+        && wrap_descriptor(&PyFrozenSet_Type, "__repr__", wrapped_repr)
+        && wrap_descriptor(&PyList_Type, "__iadd__", wrapped_concat)
+        && wrap_descriptor(&PyList_Type, "__init__", wrapped_list_init);
 }

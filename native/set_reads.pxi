@@ -9,7 +9,7 @@ cdef extern from "set_reads.h":
 
 
 def listen(listener):
-    """Make `listener` hear this thread's reads of sets. Return the previous listener."""
+    """Report this thread's reads of sets to `listener`. Return the previous listener."""
     return swap_set_listener(listener)
 
 
@@ -18,11 +18,11 @@ def listener():
 
 
 def plain_iterator(members):
-    """Iterate over a set in the interpreter's order, unheard."""
+    """Iterate over a set in the interpreter's order, bypassing the listener."""
     return plain_set_iterator(members)
 
 
-def hear_set_reads(sort, dumps, list kinds not None):
+def intercept_set_reads(sort, dumps, list kinds not None):
     """Wrap the functions that read a set's order, for good. Return whether all were found.
 
     `sort` is `sorted`, and `dumps` is pickle's. `kinds` has every existing class of sets or lists.

@@ -123,7 +123,7 @@ class Diversions:
             if classes and isinstance(function, FunctionType) and not function.__closure__:
                 self.replace_code(function, notify)
                 continue
-            if native.is_built() and extension.divert_function(function, notify):
+            if native.is_built() and extension.intercept_function(function, notify):
                 continue
             wrapper = self.wrapper(path, function)
             for holder in (owner, sys.modules.get(PUBLIC_MODULES.get(module, ""))):

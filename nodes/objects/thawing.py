@@ -6,11 +6,11 @@ stages:
 
 1. Create every instance, list, dict and set empty, so that anything may refer to it. Objects that
    cannot be filled later, such as frozensets, are marked UNBUILT.
-2. The first pass fills the objects. It skips any part that may not be ready, leaving a *gap*.
-3. The second pass fills the gaps, and builds UNBUILT objects on demand.
+2. The first pass fills the objects. It defers any part that may not be ready.
+3. The second pass fills in the deferred parts, and builds UNBUILT objects on demand.
 4. `rehash` repairs the dicts and sets that received a key before the key was complete.
 
-Most forms have no gaps, and need only the first pass.
+Most forms have no such parts, and need only the first pass.
 """
 
 from __future__ import annotations
@@ -80,7 +80,7 @@ class Thawer:
         self.references = references
         self.sets = sets
         self.is_first_pass = True
-        self.gaps = 0  # how often the first pass has left something out
+        self.deferrals = 0  # how often the first pass has left something out
         self.tables: list[HashTable] = []  # the dicts and sets filled in the second pass
         self.layouts = [*map(self.layout, self.records)]  # how to rebuild each record's class
         self.objects = [  # by record number; objects that `fill` can complete start empty
@@ -105,13 +105,13 @@ class Thawer:
         return root
 
     def first_pass(self) -> set[int]:
-        """Complete each record as far as possible, and return the numbers of those with gaps."""
+        """Fill each record as far as possible, and return the numbers of the incomplete ones."""
         postponed = set()
         # Records are numbered breadth first, so going backwards usually meets parts before owners.
         for number in reversed(range(len(self.records))):
-            gaps_before = self.gaps
+            deferrals_before = self.deferrals
             self.complete(number)
-            if self.gaps != gaps_before:
+            if self.deferrals != deferrals_before:
                 postponed.add(number)
         return postponed
 
@@ -187,10 +187,10 @@ class Thawer:
     def unbuilt(self, number: int) -> Any:
         """Build and return the object `number` early, because another object needs it.
 
-        In the first pass, count a gap and return UNBUILT instead.
+        In the first pass, count a deferral and return UNBUILT instead.
         """
         if self.is_first_pass:
-            self.gaps += 1
+            self.deferrals += 1
             return UNBUILT
         if self.objects[number] is BUILDING:
             name = self.layouts[number].kind.__name__
@@ -199,10 +199,10 @@ class Thawer:
         return self.objects[number]
 
     def must_wait(self, terms: tuple[Term, ...]) -> bool:
-        """Return whether links in `terms` must wait for the second pass. If so, count a gap."""
+        """Return whether links in `terms` must wait for the second pass, and count that."""
         # Only a tuple can hold a link, so testing the types usually avoids the call of `links`.
         if self.is_first_pass and tuple in map(type, terms) and links((TUPLE, terms)):
-            self.gaps += 1
+            self.deferrals += 1
             return True
         return False
 
@@ -217,9 +217,9 @@ class Thawer:
         # wait, since they only store their parts.
         if layout.base not in (tuple, MethodType) and self.must_wait(terms):
             return UNBUILT
-        gaps_before = self.gaps
+        deferrals_before = self.deferrals
         content = self.values(terms)
-        if self.gaps != gaps_before:
+        if self.deferrals != deferrals_before:
             return UNBUILT
         value = layout.adapter.build(kind, *content)
         # A member in a cycle may still be incomplete, so the set's hashes are verified at the end.
@@ -231,14 +231,14 @@ class Thawer:
         """Set an object's attributes, and put the content into a mutable container."""
         style, _, content, names, terms = record
         if names:
-            gaps_before = self.gaps
+            deferrals_before = self.deferrals
             parts = self.values(terms)
             # The common case: all attributes go into the object's own, unshared `__dict__`.
             if not layout.slots and OWN_DICT not in names:
                 own_dict(value).update(zip(names, parts, strict=True))
-            elif self.gaps == gaps_before or not layout.nullable:
+            elif self.deferrals == deferrals_before or not layout.nullable:
                 # An exception's `nullable` slots check their value's type and would refuse UNBUILT.
-                # So set them only if there is no gap.
+                # So set them only if nothing was deferred.
                 set_attributes(value, layout, zip(names, parts, strict=True))
         if not content or (fill := layout.adapter.fill) is None:
             return

@@ -96,7 +96,7 @@ def install() -> None:
         kinds: list[type] = [set, frozenset, list]
         for kind in kinds:  # the list grows during the loop
             kinds += type.__subclasses__(kind)
-        if not extension.hear_set_reads(sorted, _pickle.dumps, kinds):
+        if not extension.intercept_set_reads(sorted, _pickle.dumps, kinds):
             raise UsageError(UNKNOWN_LAYOUT)
     observer.stand_by(plan_unpacking)
 

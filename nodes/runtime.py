@@ -29,7 +29,7 @@ ELAPSE = "_elapse"
 class Hashes(Protocol):
     """Replacements for address-based hashes, so that sets iterate alike in a node's copies."""
 
-    twins: dict[type, type]  # has an entry for each class whose hash is replaced
+    subclasses: dict[type, type]  # has an entry for each class whose hash is replaced
     has_met_order: bool  # whether any state so far has held a set with several members
 
     def has_fixed_order(self, members: Sequence[Any]) -> bool: ...

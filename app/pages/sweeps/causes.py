@@ -161,7 +161,7 @@ def drawing(cause: Row, text: str, model: str | None, obstacles: list[str]) -> t
         sentence = failure_text(cause)
         trace = listed_steps(text, None, remark)
     else:
-        if cause.get("local_file") == UNKNOWN_FILE:
+        if cause.get("local_file") == UNKNOWN_FILE and isinstance(cause, dict):
             cause["local_file"] = model  # it has replayed the trace
         sentence = view.sentence or failure_text(cause)
         explanation = page.sentence_markup(view, view.detail)

@@ -22,5 +22,6 @@ def deferred_messages(step: TraceStep, state: State) -> list[tuple[str, str, Any
                 if fire(step.model, each, state) == deferral(v, "receive", frozenset()):
                     # An unordered channel has a step for each message. Others deliver their head.
                     picked = getattr(footprint_in_state(step.model, each, state), "message", None)
-                    found.append((u, v, payload(picked or state[each.serves][0])))
+                    channel: Any = state[each.serves]
+                    found.append((u, v, payload(picked or channel[0])))
     return found

@@ -133,7 +133,7 @@ class StepFollower:
             return self.outcomes(run, index)
         finally:
             # The choices apply to this step only. An equal call may choose otherwise later.
-            self.chosen.choice_source.clear()
+            self.chosen.sequences.clear()
 
     def outcomes(self, run: SampledRun, index: int) -> dict[Row, int] | None:
         """Return the rows to which the executor's step `index` can lead from the end of `run`.

@@ -19,7 +19,8 @@ from roamcheck.nodes.limits.reading import MAX_LIMIT, Limit
 # move.
 USUAL_LIMITS = 4, 8, 16, 32
 # One seed in `PERIOD` makes bursts, or one in `PERIOD_WITHOUT_LIMITS` if the code shows no limit.
-# Both are odd, to avoid coinciding with other special runs, whose periods are powers of two.
+# Both are prime, so that bursts do not keep coinciding with anything else that a seed's remainder
+# selects, such as the audit of every eighth run.
 PERIOD = 5
 PERIOD_WITHOUT_LIMITS = 23
 FIRST_SEED = 2  # the first seed with bursts; low, so that even a few runs include it

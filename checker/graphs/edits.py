@@ -125,6 +125,10 @@ def graph_size(graph: Graph) -> tuple[int, int]:
 
 
 def is_drawable(graph: Graph, fewest_nodes: int, topology: Topology | None = None) -> bool:
+    """Return whether a hunt may use `graph`.
+
+    It needs enough nodes, and must be connected, or be a subgraph that `topology` allows.
+    """
     if len(graph) < fewest_nodes:
         return False
     return nx.is_connected(editable(graph)) if topology is None else topology.allows_subgraph(graph)

@@ -1,8 +1,11 @@
 """Enumerate the orders in which a call of the user's code may iterate over its sets.
 
 Python's set order is arbitrary, so a check must cover every order. The call, such as a property or
-a handler of an immutable node, gets views whose order a `Schedule` controls. It is run once for
-each schedule, in depth-first order. Stored traces number the results in that order.
+a handler of an immutable node, gets its sets as *views*: subclasses of set and frozenset whose
+order a `Schedule` controls. It is run once for each schedule, in depth-first order. Stored traces
+number the results in that order.
+
+Any other set that the call reads is *built*, such as a global or one that the call itself makes.
 """
 
 from __future__ import annotations
@@ -43,7 +46,7 @@ SORT_OR_LIST = "iterate over sorted(...) if the members can be compared, or else
 class Built(IntEnum):
     """What a `Schedule` does with built sets. Each value includes the earlier ones."""
 
-    UNOBSERVED = auto()  # a handler's built sets have their own listener
+    UNOBSERVED = auto()  # nothing; for a handler, `calls/built_sets.py` tries their orders
     NOTED = auto()  # they keep Python's order, and their reads are recorded
     ORDERED = auto()  # they are ordered as views are, unless their members are numbers
     NUMBERS = auto()  # those are ordered too
@@ -74,8 +77,8 @@ class Schedule(SetOrders):
         self.separates_equal = separates_equal
         self.is_property = is_property
         self.built = built
-        self.spared = False  # whether a higher value of `built` would order more sets
-        self.own_places: set[str] = set()  # where the user's own frames have read the spared sets
+        self.spared = False  # whether a set kept Python's order, because `built` is too low
+        self.own_places: set[str] = set()  # where the user's own frames have read those sets
         self.widths: list[int] = []  # the number of options at each choice
         # Maps the address of a derived set, such as `a | b`, to that set and the address of the
         # input set that it came from.
@@ -175,8 +178,8 @@ class Enumeration:
             for is_reversed in (False, True):
                 self.schedules.append(first.variant(rotation=rotation, is_reversed=is_reversed))
                 yield self.schedules[-1]
-        # Warn of untried orders only for loops of unknown effect. If a call like `max` or a
-        # broadcast depends on the order, the sampled orders already reveal that.
+        # Warn of untried orders only for loops of unknown effect. If a call like `max`, or a loop
+        # that sends to each member, depends on the order, the sampled orders already reveal that.
         note_unsettled(self.places({Usage.UNKNOWN}))
 
     def places(self, usages: Container[Usage] = frozenset(Usage)) -> set[str]:
@@ -198,8 +201,9 @@ class AgreeingOrders(CodedWarning):
 def sample_warnings(doubted: Set[str], unsettled: Set[str]) -> Iterator[CodedWarning]:
     """Yield a warning for each "file:line" at which only some orders of a set were tried.
 
-    At the `doubted` places the order has changed a result. One warning for all places would have a
-    text that depends on which states or seeds came first.
+    At the `doubted` places the order has changed a result. At the `unsettled` places all tried
+    orders agreed. One warning for all places would have a text that depends on which states or
+    seeds came first.
     """
     for place in sorted({*doubted, *unsettled}):
         kind = CodedWarning if place in doubted else AgreeingOrders

@@ -123,7 +123,10 @@ def budget_lines(network: Network | None, value: NetworkBudget) -> list[str]:
 
 
 def budget_text(network: Network | None, name: str, left: Any) -> str:
-    """Format what is left of a budget: a number, or one for each key, as in "{a→b: 1}"."""
+    """Format what is left of a budget.
+
+    That is one number, or a number for each node, link or group that has its own: "{a→b: 1}".
+    """
     counts = [str(n).replace("inf", "ALL") for n in (left if type(left) is tuple else [left])]
     if type(left) is tuple and network is not None:
         budget = FaultBudget(network, name)

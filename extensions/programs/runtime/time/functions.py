@@ -1,7 +1,8 @@
 """Stubs that make `time.time()`, `datetime.now()` and the like use a program's simulated clock.
 
-The result is usually a stand-in. `bare(revealed(t))` converts it to a real number, after which
-states must hold the absolute time.
+The result `t` is usually a proxy for a number, which records how the program uses it
+(`stand_ins.py`). `bare(revealed(t))` converts it to a real number, after which states must hold the
+absolute time.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ def deadline(program: Any, timer: Any) -> Any:
     Unless the caller is asyncio or the checker, this counts as reading the time, so the clock
     tracks the caller's uses from now on.
     """
-    caller = sys._getframe(2)  # beyond the stub's dispatcher
+    caller = sys._getframe(2)  # skip the wrapper that passes `program` to this stub
     if not module_of(caller).startswith(LIBRARY):
         program._loop.clock.readings.hand_out(is_wall=False)
     return timer._when

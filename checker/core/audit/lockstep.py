@@ -57,7 +57,8 @@ class Position(NamedTuple):
 class Claims(NamedTuple):
     """What the search has reported, and so what an execution must not contradict."""
 
-    properties: Collection[str]  # the properties that hold, and the unreachable goals
+    # The properties that hold, and the reachability properties that no state satisfies.
+    properties: Collection[str]
     found_exception: bool  # if so, a handler that raises contradicts nothing
     # Returns whether the search skipped some orders of iterating over a set or of starting the
     # nodes. If so, the tables may lack outcomes. It is a function so that the answer includes the
@@ -325,8 +326,8 @@ class Lockstep:
     def is_flagged(self, prop: Property, row: Row) -> bool:
         """Return whether `prop` is violated in `row`.
 
-        For a goal, true means reached. For a leads-to property, it means that a trigger holds but
-        its response does not.
+        For a reachability property, true means that `row` satisfies it. For a leads-to property, it
+        means that a trigger holds but its response does not.
         """
         memos = [self.memos[predicate] for predicate in prop.predicates]
         if prop.kind is PropertyKind.LEADS_TO:  # triggers and responses alternate

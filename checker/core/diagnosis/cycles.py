@@ -55,8 +55,8 @@ STEPS_PER_SIZE_TEST = 4  # measuring the size of a state is slow
 ITERATIONS_PER_SIZE_TEST = 32
 SIZE_PER_STEP = 1_000  # measuring a state of this size is charged as one step
 STEPS_PER_EVALUATION = 4  # running a handler costs more than looking up its result
-# CPU time is limited too, since a handler may get much slower as its node grows, for example with a
-# `History` of many abandoned calls.
+# CPU time is limited too, since a handler may get much slower as its node grows, for example a
+# linearizability check (`History`) of many calls that never returned.
 MAX_CPU_SECONDS = 10
 NUMBERING = ("connection", "lane")  # the arguments by which a step names one of several connections
 
@@ -371,7 +371,8 @@ class CycleSearch:
     def with_counter_advice(self, found: GrowingCycle, states: Sequence[State]) -> GrowingCycle:
         """Add the advice to declare growing ints as `roamcheck.counter`, with the lines to edit.
 
-        A check can renumber counters to keep them small. If that cannot help, return `found` as is.
+        A check can replace counters by small numbers in the same order, such as 7 and 9 by 3 and 5.
+        If that cannot help, return `found` as is.
         """
         network = self.network
         has_overlap = network.concurrent_moves != ALL

@@ -42,8 +42,9 @@ def argument(name: str, factory: Any, key: str, given: object) -> Argument:
     Only text from `--set` is converted. A value from Python is kept, but may get a warning.
     """
     value = convert(name, factory, key, given)
-    # Pass a generated graph unchanged, even if it was given with `--set`. Don't test it against the
-    # annotation: it may be a probe that records whether the function reads it.
+    # Hunts and scopes supply `graph` themselves. Pass such a graph unchanged, even if it comes back
+    # through `--set`. Don't test it against the annotation: it may be a stand-in that raises on any
+    # use, to find out whether the function reads it.
     if key == GRAPH and (type(given) is not ParamText or has_named_nodes(value)):
         return Argument(value)
     parameters = signature_of(factory).parameters

@@ -1,4 +1,4 @@
-"""Print the state that violates a property, cut down to the relevant parts if it is large.
+"""Format the state that violates a property, cut down to the relevant parts if it is large.
 
 Otherwise one large node would take more room than the trace above it.
 """
@@ -41,7 +41,9 @@ def earlier_texts(versions: Sequence[Any]) -> list[str]:
 def item_rank(earlier: Sequence[str], reasons: Sequence[Because]) -> Rank:
     """Return a function that scores how worth showing an item of a node's text is.
 
-    Items that `reasons` mention score highest, then items that the node's `earlier` texts lack.
+    An item is a part between brackets and commas, such as `count=3`. `reasons` are the conditions
+    that make the property false, with their values. Items that they mention score highest, then
+    items that the node's `earlier` texts lack.
     """
     values = {text for each in reasons for _, text in each.subjects}
     # A short operand, such as a length, would match items by chance.

@@ -129,7 +129,7 @@ class StateGraph:
         return np.uint16 if len(self.tables.values) <= 1 << 16 else np.uint32
 
     def fingerprint(self, state: State) -> tuple[int, ...]:
-        """Compute a state's fingerprint from scratch, as the XOR of its values' keys."""
+        """Compute a state's fingerprint from scratch, as the XOR of its values' Zobrist keys."""
         keys = self.tables.key.array[self.tables.row(state)]
         return tuple(np.bitwise_xor.reduce(keys, axis=0).tolist())
 
@@ -150,7 +150,7 @@ class StateGraph:
         return extents
 
     def graph(self) -> scc.BlockGraph:
-        """Return the recorded edges: those of protocol steps, or of all steps under reduction."""
+        """Return the edges of the nodes' steps, or of all steps under partial-order reduction."""
         extents = self.extents()
 
         def blocks(backwards: bool) -> Iterator[scc.AdjacencyBlock]:

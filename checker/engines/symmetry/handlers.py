@@ -142,7 +142,8 @@ class HandlerCheck(Equivariance):
     def sends_key(self, node: str, sends: Sequence[Any], rename: Callable[[Any], Any]) -> Hashable:
         """Return a key for the renamed sends of a call, which ignores any unobservable order.
 
-        If the call raised, the key describes only the exception.
+        A monitor, which is a node that holds history variables, can observe the order of sends to
+        different nodes. If the call raised, the key describes only the exception.
         """
         # A Raised entry stands for an exception, and then only that failure is compared.
         for send in sends:
@@ -151,13 +152,14 @@ class HandlerCheck(Equivariance):
         sends = rename(tuple(sends))
         compiler = self.compiler
         order = compiler.send_orders[node]
+        # A broadcast (to IN_RANGE) goes out in the order of names, which a swap would change.
         is_broadcast = any(isinstance(send, tuple) and send[0] == IN_RANGE for send in sends)
         if is_broadcast and len({*order.observed} - {node}) > 1:
             raise SymmetryUnavailable(
                 "a monitor or a synchronous link sees that IN_RANGE sends in the order of names"
             )
-        # The order matters if the call passes a `Note` to a monitor, and also has sends whose order
-        # is observable. The monitor might see where the `Note` comes among them.
+        # A `Note` updates its receiver's ghost state within the same step. If it goes to a monitor
+        # that also observes other sends, the monitor might see where the `Note` comes among them.
         is_interleaved = order.observed and any(
             type(send) is Note and send.to in compiler.monitors for send in sends
         )
@@ -296,5 +298,5 @@ def outcomes_text(outcomes: Any) -> str:
         f"gives {show(state.node)}" + (f" and sends {', '.join(map(show, sends))}" if sends else "")
         for state, sends in outcomes
     )
-    # A handler that returns LATER has no outcomes, which leaves the text empty.
+    # A handler that defers its event, by returning LATER, has no outcomes and so an empty text.
     return shortened(" or ".join(texts)) or "returns LATER"

@@ -45,7 +45,7 @@ class Snapshot(NamedTuple):
 
 
 def long_setup(hunt: Hunt, pattern: LongPattern, rng: Random) -> Setup:
-    """Return the smallest network, with s1 at a leaf and the publisher at that leaf's parent."""
+    """Return the smallest network, with the subscribers at a leaf and a publisher at its parent."""
     size = min(max(3 if pattern.kind == "migrate" else 2, hunt.brokers[0]), hunt.brokers[-1])
     counts = hunt.subscribers[:1] if hunt.subscribers else range(1, 2)
     hunt = replace(hunt, brokers=range(size, size + 1), subscribers=counts)

@@ -27,9 +27,10 @@ def limits_of_variant(variant: Variant) -> tuple[Limit, ...]:
 
 
 class ChangeGauge(Gauge):
-    """A gauge that measures a node only if a step has changed a field that has a limit.
+    """Records which limits the nodes of a run have come near.
 
-    Few steps do, and measuring a node takes longer than a step.
+    It measures a node only if a step has changed a field that has a limit. Few steps do, and
+    measuring a node takes longer than a step.
     """
 
     def __init__(self, limits: Iterable[Limit], protocol: Protocol) -> None:

@@ -42,9 +42,11 @@ def blocks_of(page: str, language: str) -> list[str]:
 
 def assert_prints(command: str, excerpt: str, folder: Path) -> None:
     process = run_in_shell(command, folder)
-    printed = " ".join(process.stdout.split())
-    assert printed, process.stderr
-    assert all(" ".join(part.split()) in printed for part in excerpt.split("…")), printed
+    assert process.stdout or excerpt.strip(), process.stderr
+    output = process.stderr + process.stdout
+    printed = " ".join(output.split())
+    for part in excerpt.split("…"):
+        assert " ".join(part.split()) in printed, f"$ {command}\n{output}"
 
 
 def copy_example(name: str, folder: Path) -> None:
@@ -56,7 +58,7 @@ SHOWN_COMMAND = re.compile(r"^\$ (.*)\n((?:[^$].*\n|\n)*)", re.MULTILINE)
 
 def follow_guide(text: str, folder: Path) -> None:
     """Save and edit the files as the text tells its reader to."""
-    saved = re.findall(r"Save this as `(\S+)`:\n\n```python\n(.*?)```", text, re.DOTALL)
+    saved = re.findall(r"Save this as `(\S+)`:\n\n```\w*\n(.*?)```", text, re.DOTALL)
     for name, code in saved:
         (folder / name).write_text(code, encoding="utf-8")
     for name, diff in asyncio_tutorial.EDIT.findall(text):

@@ -9,13 +9,14 @@ import re
 
 import roamcheck
 from roamcheck.checker.sweeps import schema
-from roamcheck.checker.verdicts.gate import REMEDIES
+from roamcheck.checker.verdicts.remedies import REMEDIES
 from roamcheck.model.support import formats
 from roamcheck.nodes.warning_codes import Code, Effect
 
 from .tables import code, table
 
 HEADING_OR_CODE = re.compile(r'^    # ([^\n]*)|^    (\w+) = [^\n]*\n    """(.*?)"""', re.M | re.S)
+OPTION_OR_SETTING = re.compile(r"(?<= )(--\w+|\w+ ?= ?\w+|\w+\(\)|eventually_always)")
 COMMENTED_FIELDS = re.compile(r"((?:^    # .*\n)+)((?:    \w+: .*\n)+)", re.M)
 COMMENTED_MARKER = re.compile(r'^\w+: Final = "(roamcheck-.*)"  # (.*)', re.M)
 
@@ -28,12 +29,13 @@ def warning_list() -> str:
             parts.append(f"## {heading}")
             continue
         warning = Code[name]
-        text, label, subject = " ".join(docstring.split()).partition(" Subject: ")
+        text, label, subject = re.sub(r"\n {4}", " ", docstring).partition(" Subject: ")
+        risk, _, details = text.partition("\n ")
         if warning.effect is Effect.NOTE:
-            text = f"**Note.** {text}"
-        if warning in REMEDIES:
-            text += f" Usual remedy: {REMEDIES[warning]}."
-        parts += [f"### {warning}", text + label + subject]
+            risk = f"**Note.** {risk}"
+        remedy = OPTION_OR_SETTING.sub(r"`\g<0>`", REMEDIES[warning])
+        advice = f"**Remedy:** {remedy}. {details}".rstrip()
+        parts += [f"### {warning}", risk + label + subject, advice]
     return "\n\n".join(parts)
 
 

@@ -38,9 +38,12 @@ def test_the_headline_on_speed_has_the_stored_measurements():
     wins = sum(ratio > 1 for ratio in ratios)
     losses = sum(median_of(row, "spin", "cpu") < median_of(row, "roamcheck", "cpu") for row in rows)
     for page in (PAGES["README.md"], PAGES["docs/performance.md"]):
-        assert f" on {wins} of {len(rows)} models" in page
-        assert f"search alone is faster on {losses} of the {len(rows)}" in page
-    assert f"from {min(ratios):.2f}× to {max(ratios):.0f}×" in PAGES["docs/performance.md"]
+        assert f" in {wins} of {len(rows)} cases" in page
+        assert f"search alone is faster in {losses} of the {len(rows)}" in page
+    lost = sorted(f"{ratio:.2f}×" for ratio in ratios if ratio < 1)
+    assert f"({' and '.join(lost)})" in PAGES["docs/performance.md"]
+    least_win = min(ratio for ratio in ratios if ratio > 1)
+    assert f"by {least_win:.2f}× to {max(ratios):.0f}×" in PAGES["docs/performance.md"]
 
 
 def test_the_readme_has_the_command_of_the_demo():
@@ -55,14 +58,18 @@ def readme_commands(language: str) -> list[tuple[str, str]]:
 
 def test_the_readme_quotes_its_checks_its_test_and_its_replay(tmp_path):
     follow_guide(PAGES["README.md"], tmp_path)
-    (demo, excerpt), *others = readme_commands("text")
-    printed = run_in_shell(demo, tmp_path).stdout
-    assert printed.split("\nFAILED")[-1].split() == excerpt.split("\nFAILED")[-1].split()
-    kinds = [command.split()[1] for command, _ in others]
-    assert kinds == ["check", "prove", "-q", "replay"]
-    for command, excerpt in others:
+    commands = readme_commands("text")
+    kinds = [command.split()[1] for command, _ in commands]
+    assert kinds == ["check", "check", "prove", "-q", "replay"]
+    for command, excerpt in commands:
         if " prove " not in command:
             assert_prints(command, excerpt, tmp_path)
+
+
+def test_the_first_steps_of_the_readme_pass(tmp_path):
+    (block,) = blocks_of("README.md", "sh")
+    commands = [line for line in block.splitlines() if line.startswith("roamcheck ")]
+    assert [run_in_shell(command, tmp_path).returncode for command in commands] == [0, 0]
 
 
 @pytest.mark.slow

@@ -14,7 +14,7 @@ plugins:
             extensions: [docs/api_signatures.py]
             allow_inspection: false
             heading_level: 3
-            members: false # the page lists those that are public
+            members: false # docs/api_objects.txt lists those that are public
             filters: ["!."]
             show_root_heading: true
             show_root_full_path: false

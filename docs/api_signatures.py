@@ -5,6 +5,7 @@ This file is both an extension of Griffe and a hook of MkDocs.
 """
 
 import re
+from pathlib import Path
 from typing import Any
 
 import griffe
@@ -13,11 +14,13 @@ AS_DATACLASS = griffe.Decorator(
     griffe.ExprName("dataclasses.dataclass"), lineno=None, endlineno=None
 )
 PLAIN_SIGNATURES = re.compile(r"<!-- generated: signatures-.*?<!-- end -->", re.DOTALL)
+PLAIN_REFERENCE = re.compile(r"<!-- generated: reference.*?<!-- end -->", re.DOTALL)
 
 
 def on_page_markdown(markdown: str, **_: Any) -> str:
-    """Leave out the signatures that are written for a clone, since mkdocstrings shows its own."""
-    return PLAIN_SIGNATURES.sub("", markdown)
+    """Replace the signatures and summaries that are written for a clone by mkdocstrings' own."""
+    directives = Path(__file__).with_name("api_objects.txt").read_text(encoding="utf-8")
+    return PLAIN_REFERENCE.sub(lambda _: directives, PLAIN_SIGNATURES.sub("", markdown))
 
 
 class Signatures(griffe.Extension):

@@ -1,4 +1,4 @@
-"""Lists of warnings, columns, format markers and public names, from the code that defines them.
+"""Lists of commands, warnings, columns, format markers and public names, made from the code.
 
 Each text stands beside its definition, as a docstring or comment. Python discards those, so they
 are read from the source.
@@ -8,6 +8,7 @@ import inspect
 import re
 
 import roamcheck
+from roamcheck.app.cli.group import COMMANDS
 from roamcheck.checker.sweeps import schema
 from roamcheck.checker.verdicts.remedies import REMEDIES
 from roamcheck.model.support import formats
@@ -19,6 +20,12 @@ HEADING_OR_CODE = re.compile(r'^    # ([^\n]*)|^    (\w+) = [^\n]*\n    """(.*?)
 OPTION_OR_SETTING = re.compile(r"(?<= )(--\w+|\w+ ?= ?\w+|\w+\(\)|eventually_always)")
 COMMENTED_FIELDS = re.compile(r"((?:^    # .*\n)+)((?:    \w+: .*\n)+)", re.M)
 COMMENTED_MARKER = re.compile(r'^\w+: Final = "(roamcheck-.*)"  # (.*)', re.M)
+
+
+def command_table() -> str:
+    """Return each command, with its summary in `roamcheck --help-all`."""
+    rows = [(f"`{name}`", summary) for name, (*_, summary) in COMMANDS.items()]
+    return table(["Command", "Use"], rows)
 
 
 def warning_list() -> str:

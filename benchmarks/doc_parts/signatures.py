@@ -1,6 +1,7 @@
-"""Signatures for those who read docs/api.md as Markdown, where `:::` shows nothing."""
+"""Signatures for those who read docs/api.md as Markdown, without MkDocs."""
 
 import inspect
+import re
 import textwrap
 from collections.abc import Callable
 from typing import Any
@@ -15,7 +16,7 @@ from .transcripts import TABLED_FUNCTIONS
 
 
 def signature(name: str, function: Callable[..., Any]) -> str:
-    """Return the parameters with their defaults. `**options` stands for those in verdicts.md."""
+    """Return the parameters with their defaults. `**options` stands for the keywords' table."""
     tabled = Entry(name, PYTHON).help() if name in TABLED_FUNCTIONS else {}
     hidden = {"self", "unknown", *tabled}  # `**unknown` only serves to refuse a keyword
     parameters = [
@@ -26,16 +27,16 @@ def signature(name: str, function: Callable[..., Any]) -> str:
     if tabled:
         parameters.append(inspect.Parameter("options", inspect.Parameter.VAR_KEYWORD))
     indent = " " * len(f"{name}(")
-    return textwrap.fill(f"{name}{inspect.Signature(parameters)}", 88, subsequent_indent=indent)
+    # A default that only marks "not given" prints an address, which differs between runs.
+    text = re.sub(r"<object object at \w+>", "...", f"{name}{inspect.Signature(parameters)}")
+    return textwrap.fill(text, 88, subsequent_indent=indent)
 
 
 def function_signatures() -> str:
     """Return the signatures of the functions that do the work of the main commands."""
     names = ("check", "hunt", "sweep", "compare", "replay")
     lines = [signature(name, getattr(roamcheck, name)) for name in names]
-    return "\n".join(
-        ["```text", *lines, "```", "", "`options` are [the keywords](verdicts.md#keywords)."]
-    )
+    return "\n".join(["```text", *lines, "```", "", "`options` are [the keywords](#keywords)."])
 
 
 def assertions_of(cls: type) -> list[str]:

@@ -14,7 +14,7 @@ from support.commands import roamcheck
 
 from .tables import ROOT
 
-TABLED_FUNCTIONS = ("check", "hunt", "sweep")  # verdicts.md has their keywords
+TABLED_FUNCTIONS = ("check", "hunt", "sweep")  # api.md has their keywords
 
 
 def run(*arguments: str, cwd: str = ".") -> str:

@@ -1,17 +1,11 @@
-"""The API reference has every public name, and each has a docstring for it to show.
-
-These tests read the source as mkdocstrings does, so they need no `docs` extra. `__doc__` would not
-do: a constant has none, and a dataclass makes one up.
-"""
+"""The API reference has every public name, and each has a docstring for it to show."""
 
 import ast
 import re
-from functools import cache
-from importlib.util import resolve_name
-from itertools import pairwise
 from pathlib import Path
 
 import update_docs
+from doc_parts.reference import MEMBERS, definition, docstring, source
 
 import roamcheck
 from roamcheck import strategies
@@ -19,57 +13,7 @@ from roamcheck.server import broker
 
 ROOT = Path(__file__).parent.parent.parent
 PAGE = (ROOT / "docs" / "api.md").read_text(encoding="utf-8")
-ENTRY = re.compile(r"^::: (\S+)(?:\n +options: \{members: \[(.*?)\])?", re.MULTILINE)
-MEMBERS = {path: re.findall(r"\w+", members) for path, members in ENTRY.findall(PAGE)}
 PLUGIN = "roamcheck.app.testing.pytest_plugin"
-
-
-@cache
-def file_of(path: str) -> Path | None:
-    """Return the file of a module, without importing it. None if the path names no module."""
-    parts = path.split(".")[1:]
-    files = (
-        file
-        for base in (
-            ROOT.joinpath(*parts),
-            ROOT.joinpath("extensions", *parts),
-            ROOT.joinpath("app", "_parent", *parts),
-        )
-        for file in (Path(f"{base}.py"), base / "__init__.py")
-    )
-    # A file system that ignores case would take the class `Client` for the module `client`.
-    return next(filter(Path.is_file, files), None) if path.islower() else None
-
-
-@cache
-def source(module: str) -> ast.Module:
-    return ast.parse(file_of(module).read_text(encoding="utf-8"))
-
-
-@cache
-def definition(path: str) -> tuple[ast.AST, str | None]:
-    """Return the statement that defines a dotted name, and its docstring. Follows imports."""
-    parent, _, name = path.rpartition(".")
-    scope = source(parent) if file_of(parent) else definition(parent)[0]
-    # The last definition counts, since the earlier ones are overloads.
-    for node, following in reversed([*pairwise([*scope.body, None])]):
-        if getattr(node, "name", None) == name:
-            return node, ast.get_docstring(node)
-        match node:
-            case ast.Assign([target, *_]) | ast.AnnAssign(target) | ast.TypeAlias(target):
-                if ast.unparse(target) == name:
-                    return node, ast.get_docstring(ast.Module([following], []))
-    for node in ast.walk(scope):
-        if isinstance(node, ast.ImportFrom) and name in [alias.name for alias in node.names]:
-            is_package = file_of(parent).name == "__init__.py"
-            package = parent if is_package else parent.rpartition(".")[0]
-            module = resolve_name("." * node.level + node.module, package)
-            return definition(f"{module}.{name}")
-    raise LookupError(f"{path} does not exist")
-
-
-def docstring(path: str) -> str | None:
-    return ast.get_docstring(source(path)) if file_of(path) else definition(path)[1]
 
 
 def public_functions(scope: ast.AST) -> list[ast.FunctionDef | ast.AsyncFunctionDef]:
@@ -105,7 +49,7 @@ def test_classes_that_have_only_methods_for_users_list_them_all():
     paths = [path for path in MEMBERS if path.rpartition(".")[2] in classes]
     assert len(paths) == len(classes)
     for path in paths:
-        methods = {function.name for function in public_functions(definition(path)[0])}
+        methods = {function.name for function in public_functions(definition(path).node)}
         assert methods - {*MEMBERS[path]} == set(), path
 
 
@@ -118,11 +62,13 @@ def test_a_docstring_that_lists_arguments_lists_them_all():
     for path in MEMBERS:
         if "Args:" not in (text := docstring(path)):
             continue
-        node = definition(path)[0]
+        node = definition(path).node
         if isinstance(node, ast.ClassDef) and node.decorator_list:  # a dataclass
             names = [field.target.id for field in node.body if isinstance(field, ast.AnnAssign)]
         else:
-            function = definition(f"{path}.__init__")[0] if isinstance(node, ast.ClassDef) else node
+            function = (
+                definition(f"{path}.__init__").node if isinstance(node, ast.ClassDef) else node
+            )
             names = [each.arg for each in (*function.args.args, *function.args.kwonlyargs)]
         assert {name for name in names if f"\n    {name}: " not in text} <= {"self"}, path
 
@@ -134,6 +80,8 @@ def test_the_index_has_every_exported_name():
 
 def test_a_reader_of_the_markdown_finds_the_current_signatures():
     assert update_docs.regenerate(PAGE) == PAGE, "run: python benchmarks/update_docs.py"
+    assert ":::" not in PAGE
+    assert re.findall(r"^### \[(.*?)\]", PAGE, re.MULTILINE) == [*MEMBERS]
     functions = {"check", "hunt", "sweep", "compare", "replay", "roamcheck"}
     assertions = {"holds", "violated", "proved", "no_regressions", "counts", "runs", "is_a_run"}
     assert functions | assertions <= {*re.findall(r"^(?: +\.)?(\w+)\(", PAGE, re.MULTILINE)}

@@ -7,6 +7,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+from doc_parts.reference import MEMBERS
+
 from support.sources import files_in
 
 ROOT = Path(__file__).parents[2]
@@ -58,12 +60,7 @@ def test_the_lockstep_passes_until_the_broker_replays_an_event_twice(tmp_path):
 
 
 def test_the_suite_imports_only_what_the_api_reference_has():
-    page = (ROOT / "docs" / "api.md").read_text(encoding="utf-8")
-    public = set()
-    for path, members in re.findall(
-        r"^::: (\S+)(?:\n +options: \{members: \[(.*?)\])?", page, re.M
-    ):
-        public |= {path, *(f"{path}.{name}" for name in members.split(", "))}
+    public = {*MEMBERS, *(f"{path}.{name}" for path, names in MEMBERS.items() for name in names)}
     for file in files_in(PROPERTIES, "**/*.py"):
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
             if isinstance(node, ast.ImportFrom) and (node.module or "").startswith("roamcheck"):

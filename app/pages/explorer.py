@@ -261,7 +261,7 @@ class Explorer:
             # Count waiting only once: keep the single clock tick, and skip the longer wait.
             single_marks = [m for s, m in zip(successors, marks, strict=True) if s.count == 1]
             position = f"After {plural(trace.length, 'step')}" if trace.length else "At the start"
-            sentence = f"{position}, no {'promised ' if violated else ''}property is violated."
+            sentence = f"{position}, no {'required ' if violated else ''}property is violated."
             detail = self.enabled_sentence(trace, selected, single_marks, selected in violated)
             if is_cycle:  # which may violate a liveness property, if it is fair
                 sentence = f"{position}, the execution has completed a cycle."
@@ -285,27 +285,27 @@ class Explorer:
         names = [*self.counterexamples, *self.lookaheads]
         if selected in names:
             return selected
-        return next(filter(self.is_promised, names), names[0] if names else "")
+        return next(filter(self.is_required, names), names[0] if names else "")
 
-    def is_promised(self, name: str) -> bool:
+    def is_required(self, name: str) -> bool:
         system = self.builder.system
         return system.is_required(name) or name in system.selected
 
     def label(self, name: str) -> str:
-        """Return a property's name as the terminal shows it, with any "(not promised)"."""
+        """Return a property's name as the terminal shows it, with any "(not required)"."""
         system = self.builder.system
-        return system.label(name) if not self.is_promised(name) else display_name(name, system)
+        return system.label(name) if not self.is_required(name) else display_name(name, system)
 
     def headline_candidates(self, selected: str, violated: Collection[str]) -> list[str]:
         """Return the properties that the headline may report, the most important first.
 
-        `violated` has those that the execution has violated so far. A property that the protocol
-        does not promise is reported only if it is selected, and no promised one has failed.
+        `violated` has those that the execution has violated so far. A property that is not
+        required is reported only if it is selected, and no required one has failed.
         """
         names = dict.fromkeys([selected, *self.counterexamples, *self.lookaheads, *self.responses])
-        if any(map(self.is_promised, violated)):
-            return [*filter(self.is_promised, names)]
-        return [name for name in names if name == selected or self.is_promised(name)]
+        if any(map(self.is_required, violated)):
+            return [*filter(self.is_required, names)]
+        return [name for name in names if name == selected or self.is_required(name)]
 
     def trace(self, path: Execution, preferred: str = "") -> Trace:
         """Return the trace of `path`, marked with a property that it violates, if any.
@@ -449,8 +449,8 @@ class Explorer:
             if reported is not None:
                 sentence = self.earlier_violation_sentence(reported, violated[reported])
                 view = replace(view, sentence=sentence, is_failure=True)
-        elif reported and not self.is_promised(reported):
-            view = with_detail(view, f"The protocol does not promise “{reported}”.")
+        elif reported and not self.is_required(reported):
+            view = with_detail(view, f"“{reported}” is not required.")
         others = ", ".join(self.label(name) for name in violated if name != reported)
         if others:
             view = with_detail(view, f"{'Also violated' if reported else 'Violated'}: {others}.")

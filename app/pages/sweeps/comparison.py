@@ -35,14 +35,14 @@ def render_comparison(
     home = out.resolve().parent  # paths start here, so that they hold in a copy of the study
     broken = Section("broken", "Breaks", result.broken, result.protocol, result.base)
     unpromised = Section(
-        "unpromised", "Breaks, but not promised", result.unpromised, result.protocol
+        "unpromised", "Breaks, but not required", result.unpromised, result.protocol
     )
     fixed = Section("fixed", "Fixes", result.fixed, result.base)
     lacks = ", ".join(result.unsupported)
     lacks = lacks and f"<p>Moves that only {escape(f'{result.base} supports: {lacks}')}.</p>"
     sections = {
         "Broken": broken.render(home),
-        "Not promised, but holds for the base": unpromised.render(home),
+        "Not required, but holds for the base": unpromised.render(home),
         "Fixed": fixed.render(home),
         "Never ran": "".join(map(note, result.unreached)),
         "Limits": paragraphs(limits(result)),

@@ -224,19 +224,19 @@ def test_marks_name_their_property():
     assert [label.endswith("safe for arrives") for label in visit.labels] == [True]
 
 
-def test_headline_reports_the_promised_property_that_the_terminal_does():
+def test_headline_reports_the_required_property_that_the_terminal_does():
     visit = Visit(load("client-then-broker"))
     assert visit.result.culprit() == "routing-converged"
     assert visit.labels[0].endswith("for routing-converged")
-    while "hop-count-exact (not promised)." not in visit.header:
+    while "hop-count-exact (not required)." not in visit.header:
         visit.take("")
-    assert visit.headline == "After 6 steps, no promised property is violated."
+    assert visit.headline == "After 6 steps, no required property is violated."
     visit.take(*[""] * 6)
     assert visit.headline == visit.result.cause("routing-converged")
     assert visit.take("").headline == "Step 12 violated “routing-converged”."
     visit.open(re.search(r'href="([^"]*)">hop-count-exact', visit.page)[1])
     assert "hop count" in visit.headline
-    assert "does not promise “hop-count-exact”" in visit.header
+    assert "“hop-count-exact” is not required" in visit.header
 
 
 def test_headline_reports_a_leads_to_that_fails_at_the_end_of_any_path():

@@ -179,7 +179,7 @@ def test_a_variant_that_only_reorders_is_different(monkeypatch):
         "reverses.py", out="out", resume=True, seeds=10, brokers=2, scenarios="away.toml"
     )
     assert (result.fixed, result.broken) == ((), ())
-    assert replace(result, measures=()).drawbacks == ["violates publisher-order (not promised)"]
+    assert replace(result, measures=()).drawbacks == ["violates publisher-order (not required)"]
     assert replace(result, unpromised=()).drawbacks == ["has more reordered events"]
 
 

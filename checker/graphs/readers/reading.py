@@ -80,11 +80,11 @@ def read_file(path: Path) -> str:
     """
     with path.open(encoding="utf-8-sig", errors="surrogateescape") as file:
         text = file.read(MAX_CHARACTERS + 1)
+    if len(text) > MAX_CHARACTERS:
+        raise ValueError(f"has over {MAX_CHARACTERS:,} characters; keep only what is needed")
     # A surrogate stands for an invalid byte, and U+FFFD for a letter that an earlier program lost.
     if re.search("[\0\udc80-\udcff\ufffd]", text):
         raise ValueError(why_not_text(text.encode(errors="surrogateescape")))
-    if len(text) > MAX_CHARACTERS:
-        raise ValueError(f"has over {MAX_CHARACTERS:,} characters; keep only what is needed")
     return unicodedata.normalize("NFC", PASTED_MARKS.sub("", text))
 
 

@@ -41,6 +41,7 @@ nav:
   - A study:
       - From a variant to a figure: docs/study.md
       - Semantics: docs/semantics.md
+      - Scenarios: docs/scenarios.md
       - Variants: docs/variants.md
       - Sweeps: docs/sweeps.md
       - Verdicts: docs/verdicts.md

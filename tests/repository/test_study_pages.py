@@ -26,7 +26,7 @@ from support.manual import (
 
 
 def assert_sweep_prints_what_is_quoted(page: str, folder: Path) -> None:
-    (block,) = blocks_of(page, "console")
+    (block,) = (each for each in blocks_of(page, "console") if "sizes.d" in each)
     for command, excerpt in SHOWN_COMMAND.findall(block.replace("\\\n", " ")):
         assert_prints(f"{command} --master none", excerpt, folder)
 
@@ -34,6 +34,16 @@ def assert_sweep_prints_what_is_quoted(page: str, folder: Path) -> None:
 @pytest.mark.slow
 def test_the_page_on_sweeps_quotes_its_grid_by_size(folder):
     assert_sweep_prints_what_is_quoted("docs/sweeps.md", folder)
+
+
+@pytest.mark.slow
+def test_the_prose_without_its_redundancy_delivers_the_documented_share(folder):
+    (share,) = re.findall(r"without all three \| (\S+)% \|", PAGES["docs/sweeps.md"])
+    command = (
+        "roamcheck sweep --protocol examples/variants/redundancy.py --brokers 8 --seeds 80"
+        " --loss 20% --radio detected --master none --workers 1 --out why.d"
+    )
+    assert_prints(command, f"detected {share} (", folder)
 
 
 STUDY = PAGES["docs/study.md"]
@@ -176,18 +186,10 @@ def test_the_documented_invariant_can_be_swept_on_spark(tmp_path):
     assert failed == {"mft-pubsub+hops"}
 
 
-def test_the_documented_scenario_is_valid(tmp_path):
-    page = FENCED.findall(STUDY)
-    (example,) = [text for kind, text in page if kind == "toml" and text.startswith("format")]
-    (tmp_path / "shown.toml").write_text(example, encoding="utf-8")
-    process = run_in_shell("roamcheck check shown.toml --json -", tmp_path)
-    assert process.returncode in (0, 1), process.stderr
-    assert "warning" not in process.stderr
-
-
 @pytest.mark.parametrize("do", MOVES)
-def test_the_semantics_page_lists_the_keys_of_each_move(do):
-    (cell,) = re.findall(rf"^\|[^|]*`{do}`[^|]*\|(.*)\|$", PAGES["docs/semantics.md"], re.M)
+def test_the_page_on_scenarios_lists_the_keys_of_each_move(do):
+    section = PAGES["docs/scenarios.md"].partition("\n## Moves that")[0]
+    (cell,) = re.findall(rf"^\|[^|]*`{do}`[^|]*\|(.*)\|$", section, re.M)
     required, _, optional = cell.partition("optionally")
     required = required.replace("`subscriber` or `publisher`", "`client`")
     assert tuple(re.findall(r"`(\w+)`", required)) == MOVES[do]

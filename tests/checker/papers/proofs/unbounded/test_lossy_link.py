@@ -105,7 +105,7 @@ FAULTS = {
     "has no timer": (Party.timers, "self.line(z).unacknowledged", "self.line(z).due"),
     "returns few": (BrokerNode.link_down, ").unacknowledged", ").unacknowledged[:8]"),
     "client keeps its line": (Client.hung_up, "replace(own, link_end=FRESH)", "own"),
-    "broker keeps its line": (ArrowBroker.unlinked, "without_row(self.lines, z)", "self.lines"),
+    "broker keeps its line": (ArrowBroker.unlinked, "without_line(self.lines, z)", "self.lines"),
     "remembers few events": (with_received, "(*s.link_seen, e)", "(*s.link_seen, e)[-1024:]"),
 }
 

@@ -213,7 +213,10 @@ def test_the_common_clock_judges_by_the_times_of_the_trace(tmp_path):
 
 def test_tools_that_do_not_judge_the_deadline_say_so():
     network = chain(within=1)
-    assert "not judged by `simulate`" in str(simulate(network, runs=1).warnings)
+    simulated = simulate(network, runs=1)
+    assert "not judged by `simulate`" in str(simulated.warnings)
+    assert simulated.exit_code == 3
+    assert "did not judge the deadline" in str(simulated)
     assert "not judged by `probability`" in str(probability(network).warnings)
     assert "not judged" in load(network).on_sockets().log_notes()[0]
 

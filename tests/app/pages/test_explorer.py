@@ -150,6 +150,7 @@ def test_search_tells_false_from_mistaken(learner, text, steps, remark):
     assert remark in learner.remark
 
 
+@pytest.mark.quick
 def test_a_condition_reads_stored_fields_and_text_reads_the_selected_panel():
     scenario = Visit(load("client-then-broker"))
     assert not scenario.find("'s1' in b2.timestamps")
@@ -224,6 +225,7 @@ def test_marks_name_their_property():
     assert [label.endswith("safe for arrives") for label in visit.labels] == [True]
 
 
+@pytest.mark.quick
 def test_headline_reports_the_required_property_that_the_terminal_does():
     visit = Visit(load("client-then-broker"))
     assert visit.result.culprit() == "routing-converged"

@@ -40,10 +40,6 @@ type Target = str | Scenario
 type Reply = tuple[bytes, bool] | None  # the results, and whether a handler has printed
 
 
-class SlowSearch(BaseException):
-    """Ends a search of the main process, which a worker will repeat beside the next ones."""
-
-
 class Task:
     def __init__(self, target: Target) -> None:
         self.target = target
@@ -103,10 +99,9 @@ class CheckWorkers:
         is_quiet = question.is_family
         if len(self.tasks) == 1:
             self.read_target()  # `may_fork` must know whether this is the last
-        if process_time() < self.start and len(self.tasks) > 1 and not self.is_alone:
-            with suppress(SlowSearch):
-                return examine_target(self.reporter, question, name, is_quiet, self.give_way)
-        if self.forks or self.may_fork():
+        # A search that has begun here also ends here. If a worker began it again, Ctrl-C would
+        # lose what it had found.
+        if self.forks or (process_time() >= self.start and self.may_fork()):
             with nullcontext(ignore) if is_quiet else report.status(name) as show:
                 results = self.from_worker(task, show)
             if results:
@@ -114,10 +109,6 @@ class CheckWorkers:
                     warn_if_stopped(name, each, question.limits(), not self.reporter.lines.quiet)
                 return results
         return examine_target(self.reporter, question, name, is_quiet)
-
-    def give_way(self, _: object) -> None:
-        if process_time() >= self.start and self.may_fork():
-            raise SlowSearch
 
     def worker_count(self) -> int:
         return self.question.workers if self.is_asked else forks.unasked_workers()

@@ -66,7 +66,8 @@ def why_not_queues(
 
 def replaces_layer(variant: Variant) -> bool:
     """Return whether a variant has its own version of a function that only frames would call."""
-    own, base = variant.definition.broker, KNOWN_PROTOCOLS[variant.base].broker
+    own = variant.definition.broker
+    base = KNOWN_PROTOCOLS[variant.base].broker
     overrides = any(getattr(own, name) is not getattr(base, name) for name in LINE_METHODS)
     return overrides or any(module == "frames" for module, _ in variant.replacements)
 

@@ -79,7 +79,8 @@ def probability(targets: tuple[str, ...], json_to: str | None, **flags: Any) -> 
     losses = parse_losses(question.loss or ["0.01"])
     question.validate()
     worlds = WORLDS if question.world == BOTH_WORLDS else (question.world,)
-    at_most, plot = question.at_most, question.plot
+    at_most = question.at_most
+    plot = question.plot
     if at_most is None:
         reject_unused(["strict", "accept"], "without --at-most")
     if plot is not None:

@@ -55,7 +55,8 @@ class ZoneSearch:
 
     def find_edges(self, zone: Zone, guard: int) -> list[Edge]:
         """Return the edges under a guard, which a zone meets for the first time. Raises Raised."""
-        automaton, location = self.automaton, zone.location
+        automaton = self.automaton
+        location = zone.location
         is_start = location is automaton.start
         if not guard and not is_start:
             self.test(zone, PER_STATE_KINDS)

@@ -21,7 +21,8 @@ def timer_clues(case: Investigation, number: int) -> Iterator[Clue]:
     the last clue is about a timer of the node's latest peer.
     """
     step = case.step(number)
-    node, timer = step.arguments["node"], step.consumed
+    node = step.arguments["node"]
+    timer = step.consumed
     start = last_start(case, node, timer, number)
     events = (
         (s.number, *event) for s in case.trace.steps[start : number - 1] for event in s.events

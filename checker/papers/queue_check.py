@@ -12,6 +12,13 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
+from roamcheck.checker.core.check import CheckSetup
+from roamcheck.checker.core.dispatch import TABLED, Engine, Observer
+from roamcheck.checker.core.results.assembly import has_claim
+from roamcheck.checker.core.results.early import EarlyViolation
+from roamcheck.checker.core.results.replay import Execution, build_trace
+from roamcheck.checker.core.results.result import PropertyResult, Result
+from roamcheck.checker.core.system import System
 from roamcheck.checker.counterexamples.traces.trace import Trace
 from roamcheck.checker.engines.memoized.engine import MemoizedSearch
 from roamcheck.checker.support.facts import coverage_line, detail
@@ -22,42 +29,37 @@ from roamcheck.checker.verdicts.verdict import QUEUES, Counterexample, Unconfirm
 from roamcheck.model.interface import Model
 from roamcheck.nodes.errors import ModelError, ReplayMismatch
 from roamcheck.nodes.support.records import record
-
-from .check import CheckSetup
-from .dispatch import TABLED, Engine, Observer
-from .results.assembly import has_claim
-from .results.early import EarlyViolation
-from .results.replay import Execution, build_trace
-from .results.result import PropertyResult, Result
-from .system import System
-lazy from .audit.run import audited
+lazy from roamcheck.checker.core.audit.run import audited
 
 ON_QUEUES = "acknowledged links were searched as queues, which cover any number of losses"
 
 
 @record()
 class QueueCheck:
-    """One check of `system`. `run_search` takes the same arguments, and searches one model."""
+    """One check of `system`. `run_search` takes a system and the last five fields."""
 
     system: System
+    queues: System  # `system` with queues for its acknowledged links
+    obstacle: str | None  # why only the frames may be searched
+    steps_on_frames: Callable[[Model, Trace], tuple[tuple[int, ...], int | None] | None]
+    run_search: Callable[..., Result]
     engine: Engine
     options: EngineOptions
     progress: Observer | None
     setup: CheckSetup
     recorder: PathRecorder
-    run_search: Callable[..., Result]
 
     def __post_init__(self) -> None:
         self.frames = self.system.builder()
 
     def result(self) -> Result:
         """Search the queues and confirm the result on frames, or else search the frames."""
-        if why := self.option_obstacle() or self.system.why_not_queues():
+        if why := self.option_obstacle() or self.obstacle:
             return self.search_frames(why)
         setup = replace(self.setup, on_violation=self.setup.on_violation and self.announce)
         arguments = self.engine, self.options, self.progress, setup, self.recorder
         try:
-            coarse = self.run_search(self.system.on_queues(), *arguments)
+            coarse = self.run_search(self.queues, *arguments)
         except ModelError as error:  # if the queues are not to blame, the frames raise it again
             return self.search_frames(str(error))
         if coarse.failure is not None and not coarse.stats.interrupted:
@@ -147,7 +149,7 @@ class QueueCheck:
     @never_forced()
     def repeated(self, trace: Trace, model: Model) -> Trace | None:
         """Return a trace of the queues as a trace of the frames, or None if it does not replay."""
-        if trace.error is not None or (found := self.system.on_frames(model, trace)) is None:
+        if trace.error is not None or (found := self.steps_on_frames(model, trace)) is None:
             return None
         steps, loop = found
         path: Execution | Counterexample = Execution(steps)

@@ -211,9 +211,11 @@ def read_logs(folder: Path, valid_names: Mapping[str, Collection[str]]) -> dict[
     "by" are all the nodes.
     """
     paths = sorted(path for path in folder.glob("*") if path.suffix.lower() == LOG_SUFFIX)
+    # A node without a log may do anything, so skipping a.ndjson.gz could hide a mismatch.
+    for path in sorted(folder.glob(f"[!.]*{LOG_SUFFIX}.*", case_sensitive=False)):
+        if path not in paths and not path.with_suffix("").exists():
+            raise FileError(f"{path}: is a compressed or renamed log; restore {path.stem}")
     if not paths:
-        if any(folder.glob(f"*{LOG_SUFFIX}.[gbxz][zs]*")):  # gz, bz2, xz or zst
-            raise FileError(f"{folder}: the logs are compressed; unpack them")
         raise FileError(f"{folder}: no logs found; expected one NODE.ndjson per node")
     for path in paths:
         if not path.is_file():

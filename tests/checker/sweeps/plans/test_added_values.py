@@ -1,10 +1,16 @@
 """A sweep that is resumed with more values equals a fresh sweep of them all."""
 
 import json
+import os
+from contextlib import suppress
+from itertools import count
 
+import pyarrow.parquet as pq
 import pytest
 
 from roamcheck.checker.sweeps.stores.local_store import LocalStore
+from roamcheck.checker.sweeps.stores.parquet import to_table
+from roamcheck.model.support.formats import SWEEP
 from support.commands import roamcheck
 
 MODEL = """
@@ -44,3 +50,39 @@ def test_more_values(stored, added, tmp_path, monkeypatch):
     assert resumed == sweep(added, tmp_path / "new")
     assert len(rows) > 2
     assert all(".hidden." in name for name in files)
+
+
+class Killed(BaseException):
+    pass
+
+
+def test_no_kill_of_a_rewrite_loses_a_row_or_parts_it_from_its_manifest(tmp_path, monkeypatch):
+    def kill_at_last(function):
+        def call(*arguments, **keywords):
+            if next(calls) >= last:
+                raise Killed
+            return function(*arguments, **keywords)
+
+        return call
+
+    seen = []
+    for last in count():
+        store = LocalStore(tmp_path / str(last))
+        store.replace_manifest({"format": SWEEP, "kind": "network", "asked": {}, "questions": 1})
+        path = store.append(to_table([{"job": "a", "number": 0}], store.schema))
+        rows = pq.read_table(path)
+        moved = to_table([{"job": "a", "number": 1}], store.schema)
+        calls = count()
+        with monkeypatch.context() as patch, suppress(Killed):
+            patch.setattr(store, "tables", lambda _, rows=rows: [(None, rows)])
+            for name in "rename", "replace", "unlink", "rmdir":
+                patch.setattr(os, name, kill_at_last(getattr(os, name)))
+            store.rewrite(lambda _, moved=moved: moved, {"questions": 2})
+            break
+        store = LocalStore(store.path)
+        with store.locked():
+            numbers = [
+                n for file in store.files() for n in pq.read_table(file)["number"].to_pylist()
+            ]
+            seen.append((store.manifest()["questions"], *numbers))
+    assert {*seen} == {(1, 0), (2, 1)}

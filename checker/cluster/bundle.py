@@ -20,7 +20,7 @@ from pathlib import Path
 from roamcheck.checker.core.loading.projects import NEVER_HIDDEN, find_module, imported_names
 from roamcheck.checker.core.system import json_digest
 from roamcheck.nodes.analysis.origins import is_user_path, top_level
-from roamcheck.nodes.support.hashing import data_hash
+from roamcheck.nodes.support.hashing import data_hash, file_hash
 
 from .failures import PACKAGES
 from .session import DRIVER_ID
@@ -180,7 +180,7 @@ class BundleBuilder:
         contents = {path: path.read_bytes() for path in self.modules.values()} | read_data(data)
         # Only base names are hashed, so that moving the project keeps the digest.
         hashes = [
-            (path.name, data_hash(contents[path]) if path in contents else stamp(path))
+            (path.name, data_hash(contents[path]) if path in contents else omitted_hash(path))
             for path in [*sorted(self.modules.values()), *data]
         ]
         # Code that is pickled by value needs its source only for tracebacks.
@@ -207,10 +207,13 @@ def import_root(name: str, path: Path) -> str:
     return str(path.parents[depth])
 
 
-def stamp(path: Path) -> str:
-    """Return the size and modification time, which stand in for the hash of an unread file."""
+def omitted_hash(path: Path) -> str:
+    """Return the hash of a data file that is not shipped, or its size if it cannot be read."""
     status = path.stat()
-    return f"{status.st_size} {status.st_mtime_ns}"
+    try:
+        return file_hash(path, (status.st_size, status.st_mtime_ns))
+    except OSError:
+        return str(status.st_size)
 
 
 def read_data(paths: Iterable[Path]) -> dict[Path, bytes]:

@@ -300,3 +300,16 @@ def test_broken_model_is_reported_on_the_driver():
     write_model("1 / 0")
     with pytest.raises(ModelError, match=r"^ZeroDivisionError.*\n.*net.py:7 in <module>: 1 / 0$"):
         ship("proto/net.py")
+
+
+def test_a_file_that_is_too_large_to_ship_is_known_by_its_content(tmp_path, monkeypatch):
+    def digest(folder, content):
+        (tmp_path / folder).mkdir()
+        monkeypatch.chdir(tmp_path / folder)
+        Path("big.csv").write_bytes(content)
+        return bundle.BundleBuilder([], ["big.csv"]).build().digest
+
+    monkeypatch.setattr(bundle, "MAX_DATA_BYTES", 1)
+    monkeypatch.setattr("roamcheck.nodes.support.hashing.BLOCK_BYTES", 4)
+    original = digest("original", b"1,2\n3,4\n")
+    assert digest("clone", b"1,2\r\n3,4\r\n") == original != digest("edit", b"1,2\n3,5\n")

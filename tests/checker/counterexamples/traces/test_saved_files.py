@@ -1,5 +1,6 @@
 """Files are read the same however they were saved, and the user's text stays text."""
 
+import gzip
 import json
 import re
 import shutil
@@ -187,3 +188,20 @@ def test_error_on_resuming_a_sweep_names_the_changed_module_or_scenario(
     new = old | {SOURCES: sources}
     with pytest.raises(FileError, match=f": {expected} since this sweep was saved"):
         reuse_or_archive(tmp_path, old, new, kind="sweep", files=(), resume=True)
+
+
+@pytest.mark.parametrize("name", ["b.ndjson.gz", "b.NDJSON.ZST", "b.ndjson.zip", "b.ndjson.1"])
+def test_a_packed_log_is_refused_until_it_is_unpacked(name, tmp_path):
+    for each in "a.ndjson", ".a.ndjson.swp", name:
+        (tmp_path / each).touch()
+    with pytest.raises(FileError, match=f"{name}: is a compressed"):
+        read_logs(tmp_path, {"by": ["a", "b"]})
+    (tmp_path / name).with_suffix("").touch()  # some tools keep the archive
+    assert [*read_logs(tmp_path, {"by": ["a", "b"]})] == ["a", "b"]
+
+
+def test_a_compressed_variant_is_refused_as_such(tmp_path):
+    (tmp_path / "mine.py.gz").write_bytes(gzip.compress(b"protocol = None"))
+    result = roamcheck("check", "client-then-broker", "--protocol", tmp_path / "mine.py.gz")
+    assert result.returncode == 2
+    assert "mine.py.gz: is compressed" in result.stderr

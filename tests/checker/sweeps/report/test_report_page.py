@@ -239,6 +239,10 @@ def test_page_draws_the_traces_of_several_variants(tmp_path):
     folder = sweep(tmp_path / "out", "broker-migration", files)
     _, page = page_of(folder, tmp_path, "--model", files[0], "--model", tmp_path / "b.py")
     assert page.count('class="chart"') == page.count('<details class="cause"') > 1
+    (tmp_path / "c.py").write_text(NEVER_CLOSER)
+    run = roamcheck("report", folder, "--html", tmp_path / "c.html", "--model", tmp_path / "c.py")
+    assert run.returncode == 2
+    assert "c.py has no effect" in run.stderr
 
 
 def test_cell_names_everything_that_does_not_hold():

@@ -44,10 +44,11 @@ class Blame(NamedTuple):
     needless: Collection[int]  # the numbers of the steps whose losses do not matter
 
 
-def blame_losses(case: Investigation) -> Blame:
+def blame_losses(case: Investigation, timeout: int) -> Blame:
     """Return a clue for each loss that the violation needs.
 
     If no rerun decides, as for a program, suspect the last loss that no later copy makes good.
+    `timeout` is as in `is_repeated`.
     """
     steps = [*filter(is_loss, case.trace.steps)]
     verdicts: dict[int, bool | None] = {}  # by step number, whether the loss is needed
@@ -65,7 +66,7 @@ def blame_losses(case: Investigation) -> Blame:
     with case.trace.system.imports():
         lost = [lost_in(case, step) for step in steps if step.number not in needless]
         needed = [m for m in lost if verdicts.get(m.ended_at or 0)]
-        blamed = needed or [m for m in lost if not is_repeated(case, m)][-1:]
+        blamed = needed or [m for m in lost if not is_repeated(case, m, timeout)][-1:]
         return Blame([loss_clue(case, m) for m in blamed], bool(needed), needless)
 
 

@@ -1,6 +1,7 @@
 """The closing block leads to the mistake, and says nothing that cannot help."""
 
 import random
+import re
 from dataclasses import dataclass, replace
 
 import pytest
@@ -190,3 +191,34 @@ def test_two_failing_files_of_one_name_are_told_apart(tmp_path, monkeypatch):
 def test_always_eventually_is_pointed_to_leads_to():
     with pytest.raises(TypeError, match="use leads_to="):
         Network({"a": Inbox()}, always_eventually=[])
+
+
+class Announcer(Node):
+    def start(self):
+        self.timeout("announce")
+
+    def timers(self):
+        return {"announce": 3}
+
+    def timeout(self, name):
+        self.send("holder", "alive")
+
+
+class Holder(Node):
+    has_expired = is_revived = False
+
+    def receive(self, sender, message):
+        self.is_revived = self.has_expired
+        self.set_timer("lease", 5)
+
+    def timeout(self, name):
+        self.has_expired = True
+
+
+def test_a_copy_that_arrives_after_the_timeout_does_not_excuse_a_loss():
+    def never_revived(holder):
+        return not holder.is_revived
+
+    nodes = {"announcer": Announcer(), "holder": Holder()}
+    text = closing(Network(nodes, latency=1, losses=1, always=[never_revived]))
+    assert re.search(r"step \d+ [^:]*alive[^:]* lost", text[text.rindex("FAILED") :])

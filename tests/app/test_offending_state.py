@@ -1,5 +1,6 @@
 """A failure shows the part of a large state that offends, and the remedy for a common mistake."""
 
+import random
 from dataclasses import dataclass, replace
 
 import pytest
@@ -163,6 +164,21 @@ def test_a_goal_under_always_gets_advice_that_works():
     assert "eventually_always=" in flat(fleet(always=[arrives]))
     assert fleet(eventually_always=[arrives]).ok
     assert "eventually_always" not in flat(fleet(always=[idle]))
+
+
+class Gambler(Node):
+    def start(self):
+        self.stake = random.choice([0, 1, 2])
+
+
+@pytest.mark.parametrize("least", [1, 3])
+def test_the_advice_is_given_only_if_no_draw_in_start_satisfies_the_property(least):
+    def bets(gambler):
+        return gambler.stake >= least
+
+    result = check(Network({"gambler": Gambler()}, always=[bets]))
+    assert not result.ok
+    assert ("eventually_always" in flat(result)) == (least == 3)
 
 
 class Greeter(Node):

@@ -7,12 +7,14 @@ kind of property.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from contextlib import suppress
 
 from roamcheck.checker.counterexamples.wording.closing import MAX_CAUSE_ROWS
 from roamcheck.checker.counterexamples.wording.paths import MAX_VALUE
 from roamcheck.checker.support.facts import Fact, as_coverage, as_fact
+from roamcheck.checker.support.output import HandlerOutput
 from roamcheck.checker.support.text import wrap_words
-from roamcheck.model.interface import PropertyKind, StepKind
+from roamcheck.model.interface import Property, PropertyKind, StepKind
 from roamcheck.nodes.violation import Violation
 lazy from roamcheck.checker.counterexamples.wording.shortening import abridged, cut_middle
 
@@ -97,15 +99,31 @@ def chance_hints(trace: Trace) -> list[str]:
 
 
 def start_hints(trace: Trace) -> list[str]:
-    """Return the advice for a user's `always` property that is false in the initial state."""
+    """Return the advice for a user's `always` property that is false in every initial state."""
     if trace.steps or trace.prop is None or trace.prop.kind is not PropertyKind.EVERY_STATE:
         return []
     # Skip built-in properties and those about routing loops, which are surely meant as invariants.
     is_built_in = trace.model.is_scenario or trace.has_hidden_property
     if is_built_in or any(predicate.record_hops for predicate in trace.prop.predicates):
         return []
+    # A draw in `start` may be the cause. A random run shows the outcome of only one draw.
+    if trace.system.learned.draw_seed or holds_at_some_start(trace, trace.prop):
+        return []
     text = (
         f"{trace.shown_name} is false before anything has happened, and `always` means every state."
         " If it has only to become true, list it under eventually_always="
     )
     return [Fact("advice", text)]
+
+
+def holds_at_some_start(trace: Trace, prop: Property) -> bool:
+    """Return whether `prop` is true in some initial state. The user's code may print or raise."""
+    with (
+        suppress(Exception),
+        trace.system.imports(),
+        HandlerOutput().diverted(runs_own_handlers=True),
+    ):
+        for state in trace.model.initial_states:
+            if not any(p.fails(tuple(state[s] for s in p.reads)) for p in prop.predicates):
+                return True
+    return False

@@ -61,7 +61,7 @@ REMEDIES = {
         "let the protocol handle a second connection, or rule that out with connections=1"
     ),
     Code.START_ORDER: "let fewer nodes send in start()",
-    Code.NEVER_RESTS: "stop any endless exchange of messages",
+    Code.NEVER_RESTS: "stop any endless timer or exchange of messages",
     Code.NO_SYMMETRY: "remove the obstacle that is named, if the check is too slow",
     Code.LOGGED_EXCEPTION: (
         "fix the exception, or list its class in the program's `expected_exceptions`"

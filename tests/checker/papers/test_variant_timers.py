@@ -12,6 +12,7 @@ from roamcheck.checker.engines.compiled import engine
 from roamcheck.checker.executions.lazy_graph import LazyGraph
 from roamcheck.spec.algorithms.clients import ClientReaction
 from roamcheck.spec.messages import Sub, describe
+from roamcheck.spec.rules import Reaction
 from support import commands
 from support.timed_variants import (
     BASE,
@@ -329,3 +330,12 @@ def test_a_random_run_tries_only_the_timers_that_run():
         return [n for n in graph.actions(graph.initial()) if model.steps[n].action == "expire"]
 
     assert load(ROAM, protocol=resending()).builder().with_model(timers_tried) == []
+
+
+def test_a_timer_that_never_stops_is_blamed_for_the_moves_that_wait():
+    timer = Timer(lambda i: [i.me], lambda i, z, rules: Reaction(i))
+    protocol = variant("mft-pubsub", timers={"tick": timer})
+    first, *others = check(load("client-then-broker", protocol=protocol)).warnings
+    assert first.code == "never-rests"
+    assert "timer tick" in first
+    assert not any("guard" in each for each in others)

@@ -13,7 +13,7 @@ from roamcheck.checker.support.facts import coverage_line, detail
 from roamcheck.checker.support.options import require_integer
 from roamcheck.checker.support.text import plural
 from roamcheck.checker.verdicts.stats import Stats
-from roamcheck.checker.verdicts.verdict import HoldsWithin, Unknown, Verdict
+from roamcheck.checker.verdicts.verdict import HoldsWithin, Unknown, Verdict, checked_extent
 from roamcheck.nodes.errors import UsageError
 
 STORED_NAME = "closure"  # What JSON, digests and saved findings call this kind of check.
@@ -123,7 +123,7 @@ def stats_of(
 def open_verdict(stats: ScopesStats, is_judged: bool) -> Verdict:
     """Return the verdict on a property without a failure, if some scope is not closed."""
     if is_judged:
-        return HoldsWithin(f"not violated in {stats.states:,} states")
+        return HoldsWithin(checked_extent(stats.states, stats.checked_depth))
     return Unknown("not every scope is fully explored")
 
 

@@ -165,8 +165,6 @@ def warn_if_stopped(
 ) -> None:
     """Say why a search ended early, unless a violation ended it or the closing block says why."""
     is_in_block = result.stats.limit or result.stats.time_limit or not result.traces
-    if has_block and is_in_block and not checkpoint_file(options):
-        return
     # An exception in a handler normally ends the search. If the search instead went on without the
     # steps that raise, the verdicts have `excludes_exceptions` set.
     is_past_failures = any(prop.excludes_exceptions for prop in result.properties.values())
@@ -174,6 +172,10 @@ def warn_if_stopped(
     ended_by_first = options.first and result.exit_code is ExitCode.VIOLATED
     is_explained = ended_by_exception or ended_by_first or result.stats.stopped == ANSWERED_EARLY
     if result.stats.stopped is not None and not is_explained:
+        if has_block and is_in_block:
+            if checkpoint_file(options):
+                report.warn(f"note: {target}: --resume continues from the last level")
+            return
         why = result.stats.stop_reason
         hint = "; --resume continues from the last level" if checkpoint_file(options) else ""
         detail = f": {why}" if why else ""

@@ -2,7 +2,7 @@
 
 import pytest
 
-from roamcheck import Network, Node, Timing, simulate
+from roamcheck import Inject, Network, Node, Timing, simulate
 from support.endings import closing, flat
 
 
@@ -49,3 +49,17 @@ def test_a_scenario():
     result = simulate("late-heartbeat", runs=1)
     assert "undrawn-fault:late" in [each.label for each in result.warnings]
     assert "at most 1 late heartbeat" not in flat(repr(result))
+
+
+@pytest.mark.parametrize(
+    ("settings", "start"),
+    [
+        ({}, "the start"),
+        ({"crashes": 1}, "the start or the last fault"),
+        ({"moves": [Inject("total", "pulse")]}, "the last move"),
+    ],
+)
+def test_the_time_limit_counts_from_what_the_model_has(settings, start):
+    network = Network({"meter": Meter(), "total": Total()}, **settings)
+    footer = simulate(network, runs=1).footer()
+    assert any(line.endswith(f"s after {start}") for line in footer)

@@ -65,6 +65,7 @@ class BundleBuilder:
         self.data: set[Path] = set()
         self.libraries: set[str] = set()  # imported, but not shipped
         self.visited: set[str] = set()  # names that `add_import` has seen
+        self.globbed: set[tuple[str, str]] = set()  # the arguments of `add_matching_modules`
         self.patterns = set(strings)  # every string, as a glob pattern
         self.folder_names = set(self.patterns)  # the strings that are used as parts of a path
         # Whether the code mentions an import function such as `import_module`.
@@ -147,6 +148,9 @@ class BundleBuilder:
 
     def add_matching_modules(self, root: str, pattern: str) -> None:
         """Add the modules whose files match a glob pattern below `root`."""
+        if (root, pattern) in self.globbed:  # every module of a package asks for the whole package
+            return
+        self.globbed.add((root, pattern))
         for file in sorted(glob.glob(pattern, root_dir=root, recursive=True)):
             dotted = ".".join(Path(file).with_suffix("").parts)
             self.add_import(dotted.removesuffix(".__init__"))

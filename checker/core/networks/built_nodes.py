@@ -7,6 +7,7 @@ the function is called again, behind the barrier, and the networks are compared.
 
 from __future__ import annotations
 
+import pickle
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
@@ -94,5 +95,5 @@ def copied(value: Any) -> Any:
 def numpy_state() -> object:
     """Return the state of NumPy's global generator, whose draws cause no events."""
     with suppress(KeyError):
-        return repr(sys.modules["numpy.random"].get_state())
+        return pickle.dumps(sys.modules["numpy.random"].get_state())  # `==` fails on its array
     return None

@@ -1,6 +1,7 @@
 """Signal handlers, samples, Hypothesis profiles, engines and Spark servers for the whole suite."""
 
 import gc
+import os
 import signal
 import sys
 
@@ -18,6 +19,11 @@ from support.tables import fail_if_drawn, mark_undrawn_rows
 signal.signal(signal.SIGINT, signal.default_int_handler)
 if hasattr(signal, "SIGHUP"):
     signal.signal(signal.SIGHUP, signal.SIG_DFL)
+
+# NumPy and Arrow each start a C thread when imported. From then on, every check would search its
+# model for C libraries. The tests of that search start C threads of their own.
+os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
+os.environ.setdefault("JE_ARROW_MALLOC_CONF", "background_thread:false")
 
 # Select one with --hypothesis-profile. Tests scale the count with support.profiles.examples.
 settings.register_profile("fast", deadline=None, derandomize=True, max_examples=25)

@@ -2,6 +2,7 @@
 
 import json
 import shutil
+from inspect import getsource
 from itertools import pairwise
 
 import networkx as nx
@@ -209,16 +210,25 @@ def test_only_a_function_that_ignores_its_graph_is_hunted_on_its_own(function):
     assert ("--graph" in str(result.warnings)) == (function is ignoring)
 
 
-def test_a_finding_lists_the_links_that_ran(tmp_path):
-    model = f"{__file__}:by_size", "--nodes=2"
+@pytest.fixture
+def models(tmp_path_factory):
+    """A file of the models alone. A sweep of this file would bundle the whole suite."""
+    imports = "from itertools import pairwise\nfrom roamcheck import LinkDown, Network, Node\n"
+    path = tmp_path_factory.mktemp("models") / "floods.py"
+    path.write_text(imports + "".join(map(getsource, (Flood, all_linked, by_names, by_size))))
+    return path
+
+
+def test_a_finding_lists_the_links_that_ran(models, tmp_path):
+    model = f"{models}:by_size", "--nodes=2"
     assert "start: p0–p1" in command("hunt", *model, "--first", "-v", cwd=tmp_path).stdout
     command("sweep", *model, "--seeds=2", "--master=none", "--out=out", cwd=tmp_path)
     summary = json.loads(command("report", "out", "--json=-", cwd=tmp_path).stdout)
     assert "start: p0–p1" in str(summary["causes"])
 
 
-def test_a_sweep_replays_and_resumes_only_on_the_same_graph(tmp_path):
-    model = f"{__file__}:by_names"
+def test_a_sweep_replays_and_resumes_only_on_the_same_graph(models, tmp_path):
+    model = f"{models}:by_names"
 
     file = tmp_path / "elsewhere" / "site.csv"  # or it would count among the model's data
     file.parent.mkdir()

@@ -24,6 +24,8 @@ from roamcheck.model.network import TIME_LIMIT
 from roamcheck.nodes.errors import ModelError
 from support.tables import sample
 
+pytestmark = pytest.mark.usefixtures("few_real_runs")
+
 PAIR = {"n00": ["n01"], "n01": ["n00"]}
 
 

@@ -12,6 +12,13 @@ from support import commands
 RUNS = {"nodes": "2-4", "examples": 12, "strategy": "swarm"}
 
 
+@pytest.fixture(autouse=True)
+def _few_draws(monkeypatch):
+    """Give up a size sooner. Every connected graph of three nodes is refused anyway."""
+    monkeypatch.setattr("roamcheck.checker.families.networks.settings.DRAWS_OF_SIZE", 5)
+    monkeypatch.setattr("roamcheck.checker.families.networks.settings.DRAWS", 30)
+
+
 class Greeter(Node):
     def __init__(self, peers):
         self.peers = peers

@@ -13,6 +13,8 @@ from roamcheck.model.compiler.durations import timer_duration, timer_range
 from roamcheck.nodes.errors import ModelError
 from support.commands import roamcheck as command
 
+pytestmark = pytest.mark.usefixtures("few_real_runs")
+
 PAIR = {"a": ["b"], "b": ["a"]}
 MODEL = """\
 import json, time, stamp_helper

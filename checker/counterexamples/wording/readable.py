@@ -18,7 +18,6 @@ from dataclasses import fields
 from enum import Enum
 from io import StringIO
 from itertools import pairwise
-from math import inf
 from time import thread_time
 from types import FrameType
 from typing import Any, NamedTuple
@@ -66,7 +65,7 @@ def call_safely(method: Callable[[Any], str], value: Any) -> str | None:
     """Return `repr` or `str` of a user's value, or None if that raises or is slow."""
     if type(value) in SLOW_CLASSES:
         return None
-    deadline = inf if type(value) in SCALARS else thread_time() + MAX_REPR_SECONDS
+    deadline = thread_time() + MAX_REPR_SECONDS
 
     def watch(frame: FrameType, *_: Any) -> Any:
         if thread_time() > deadline and not is_leaving(frame):
@@ -88,7 +87,12 @@ def call_safely(method: Callable[[Any], str], value: Any) -> str | None:
                 SLOW_CLASSES.add(type(value))
             if was_collecting:
                 gc.enable()
-    return escape_controls(ADDRESS.sub("", text[:MAX_TEXT])) if text else None
+    return shown_text(text) if text else None
+
+
+def shown_text(text: str) -> str:
+    """Return a value's text cut to `MAX_TEXT`, without addresses and control characters."""
+    return escape_controls(ADDRESS.sub("", text[:MAX_TEXT]))
 
 
 def has_own_repr(kind: Any) -> bool:
@@ -231,8 +235,11 @@ def readable_repr(value: Any) -> str:
         if is_a(value, Snapshot):
             return node_text(value, printer)
         return printer.format(printer.form[0])
-    if kind in SCALARS:
-        return call_safely(repr, value) or hex(value)  # repr refuses a huge integer
+    if kind in SCALARS:  # no user code runs, and `call_safely` is slow for a state's many items
+        try:
+            return shown_text(repr(value))
+        except ValueError:  # repr refuses a huge integer
+            return hex(value)
     if has_own_repr(kind) and (text := call_safely(repr, value)):
         return text
     if is_a(value, Enum):

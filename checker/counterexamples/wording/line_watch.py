@@ -211,7 +211,7 @@ def is_plain(key: object) -> bool:
 
 
 def is_container(value: object) -> bool:
-    return is_a(value, dict | frozendict | list | tuple | set | frozenset | deque | bytearray)
+    return is_a(value, (dict, frozendict, list, tuple, set, frozenset, deque, bytearray))
 
 
 def labelled_attributes(value: object) -> dict[str, Any]:

@@ -161,6 +161,7 @@ def model():
         ("self.history.append(self.rtt); self.is_slow = max(self.history) > 0.5", False),
     ],
 )
+@pytest.mark.usefixtures("few_real_runs")
 def test_a_reading_of_the_clock_is_free_unless_it_decides(run, command, latency, use, passes):
     code, output = run(STOPWATCH.replace("USE", use).replace("LATENCY", latency), *command)
     assert (code == 0) == passes, output

@@ -13,6 +13,7 @@ import pytest
 
 from roamcheck.app import api
 from roamcheck.checker.logs import best_first, validation
+from support.commands import roamcheck
 from support.tables import sample
 
 pytest_plugins = ["pytester"]
@@ -63,9 +64,8 @@ def as_line(data: dict[str, Any]) -> str:
 
 def validate(folder: Path, *args: str) -> tuple[int, str]:
     """Run `roamcheck validate` and return its exit code and output."""
-    command = [sys.executable, "-m", "roamcheck", "validate", str(folder)]
     target = [] if "--of" in args else ["--of", "broker-migration-publish"]
-    process = subprocess.run([*command, *target, *args], capture_output=True, text=True, timeout=60)
+    process = roamcheck("validate", folder, *target, *args)
     return process.returncode, process.stdout + process.stderr
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import subprocess
-import sys
 from dataclasses import replace
 from typing import Any
 
@@ -17,6 +16,7 @@ from roamcheck.model.interface import Disabled, Model, Step, StepKind, fire
 from roamcheck.model.papers.build import build
 from roamcheck.model.papers.scenario import Scenario, from_data
 from roamcheck.nodes.errors import UsageError
+from support.commands import roamcheck
 from support.endings import flat
 
 TREES = {  # links, and the endpoints of a longest path
@@ -226,12 +226,7 @@ def test_message_cost_analysis_rejects_instant_links_and_heartbeat_overlays(
 
 
 def check(*args: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        [sys.executable, "-m", "roamcheck", "check", *args, "--cost"],
-        capture_output=True,
-        text=True,
-        check=False,
-    )
+    return roamcheck("check", *args, "--cost")
 
 
 def test_cost_option_prints_table_and_json() -> None:

@@ -348,6 +348,7 @@ def test_value_that_is_logged_and_used_does_not_pass(run, kind, module, body):
 
 
 @pytest.mark.parametrize(("kind", "module", "body", "name"), cases(EXTERNAL, KINDS))
+@pytest.mark.usefixtures("few_real_runs")
 def test_clock_randomness_and_process_are_reported(run, kind, module, body, name):
     is_of_process = name in ("os.getpid", "os.getppid", "os.putenv")
     if kind == "class" and re.search("random|uuid", body):  # a draw; see test_draws.py

@@ -106,13 +106,13 @@ FORMS = [
     Form(
         f"simulate C2 --seeds 1 {SHORT}",
         refused=f"{ASSUMPTIONS} world losses property latency finds-out moves seconds traces",
-        reaches={f"{COMMAND}.papers.radio_simulation.Experiment": "readings reading mutant"},
+        reaches={f"{COMMAND}.papers.radio_simulation.WatchedExperiment": "readings reading mutant"},
         values="--set period=2",
     ),
     Form(
         f"evaluate C2 --speeds 2 --protocols mft-pubsub --seeds 1 --master none --out out {SHORT}",
         reaches={
-            f"{COMMAND}.papers.radio_simulation.Experiment": "reading",
+            f"{COMMAND}.papers.radio_simulation.WatchedExperiment": "reading",
             SESSION: "master conf",
             f"{CHECKER}.sweeps.stores.local_store.LocalStore.prepare": "resume",
         },
@@ -140,11 +140,13 @@ FORMS = [
         needs={"--steps-only": "set"},
     ),
     *forms_for_both_inputs(
-        "explore MODEL", reaches={SERVER: "protocol world set port"}, refused="model"
+        "explore MODEL",
+        reaches={SERVER: "protocol readings reading world set port"},
+        refused="model",
     ),
     Form(
         "explore TRACE",
-        refused="world set model",
+        refused="readings reading world set model",
         values="--model NETWORK",
         reaches={SERVER: "port"},
     ),
@@ -152,7 +154,7 @@ FORMS = [
         "explore TRACE --model MODEL",
         "network",
         required="model",
-        refused="protocol world set",
+        refused="protocol readings reading world set",
         reaches={SERVER: "port"},
     ),
     # Runs over sockets are not reproducible, so their settings are compared.

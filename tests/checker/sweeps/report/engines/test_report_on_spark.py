@@ -65,14 +65,16 @@ def test_network_report_from_a_uri_matches_sqlite(root, tmp_path):
     options = ("--json=report.json", "--traces=roamcheck-traces", "--master=none")
     expected = roamcheck("report", root / "out", *options, cwd=root)
     actual = roamcheck("report", f"{MOUNT}/out", options[0], cwd=tmp_path)
-    assert (actual.returncode, actual.stderr, actual.stdout) == (
-        expected.returncode,
-        expected.stderr,
-        expected.stdout,
-    )
+    # The model's path is relative to the sweep's folder, so at a URI the user must supply it.
+    note, _, errors = actual.stderr.partition("\n")
+    assert "name it in place of FILE.py" in note
+    assert (actual.returncode, errors) == (expected.returncode, expected.stderr)
+    printed = expected.stdout.replace(f"{root}/counting.py:counting", "FILE.py")
+    assert actual.stdout.partition("  help:")[0] == printed.partition("  help:")[0]
     (trace,) = (tmp_path / "roamcheck-traces").glob("[!.]*")
     for name in ("report.json", trace.relative_to(tmp_path)):
-        assert (tmp_path / name).read_bytes() == (root / name).read_bytes()
+        written = (tmp_path / name).read_bytes().replace(b', "local_file": "FILE.py"', b"")
+        assert written == (root / name).read_bytes()
 
 
 @pytest.mark.slow

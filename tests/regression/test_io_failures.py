@@ -169,18 +169,19 @@ def test_oversized_input_is_refused_before_the_search(args, message, tmp_path):
     assert message in process.stderr
 
 
-def test_killed_jvm_gives_one_warning_and_a_resumable_checkpoint(tmp_path):
+def test_killed_jvm_is_named_once_and_leaves_a_resumable_checkpoint(tmp_path):
     args = ["check", "loss-silent-event", "--json", "result.json", "--checkpoint", "kept"]
     args += ["--engine", "spark"]
-    search = subprocess.Popen([*ROAMCHECK, *args], cwd=tmp_path, stderr=subprocess.PIPE, text=True)
+    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+    search = subprocess.Popen([*ROAMCHECK, *args], cwd=tmp_path, text=True, **pipes)
     while not (tmp_path / "kept" / "checkpoint.json").exists():
         assert search.poll() is None
         time.sleep(0.1)
     os.kill(next(pid for pid, parent, _ in processes() if parent == search.pid), signal.SIGKILL)
-    _, stderr = search.communicate(timeout=300)
+    stdout, stderr = search.communicate(timeout=300)
+    assert stdout.count("Spark: the JVM has exited") == 1
     assert stderr.splitlines() == [
-        "roamcheck: warning: loss-silent-event: the search ended early:"
-        " Spark: the JVM has exited; --resume continues from the last level"
+        "roamcheck: note: loss-silent-event: --resume continues from the last level"
     ]
     again = run(*args, "--resume", cwd=tmp_path, stdout=subprocess.PIPE)
     assert (search.returncode, again.returncode) == (3, 1)

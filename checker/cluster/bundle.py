@@ -14,18 +14,21 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import cache
+from hashlib import sha256
 from itertools import islice
 from pathlib import Path
 
 from roamcheck.checker.core.loading.projects import NEVER_HIDDEN, find_module, imported_names
 from roamcheck.checker.core.system import json_digest
 from roamcheck.nodes.analysis.origins import is_user_path, top_level
-from roamcheck.nodes.support.hashing import data_hash, file_hash
+from roamcheck.nodes.support.hashing import data_hash
 
 from .failures import PACKAGES
 from .session import DRIVER_ID
 
 MAX_DATA_BYTES = 16 << 20  # all data files together
+BLOCK_BYTES = 1 << 20  # of a file that is only hashed
 MAX_LIBRARY_BYTES = 512 << 10  # one installed package, other than the model's own
 MAX_LISTED_FILES = 1000  # per folder tree or pattern
 # Executors have these already, although they may lie outside site-packages.
@@ -209,6 +212,20 @@ def import_root(name: str, path: Path) -> str:
     if path.stem == "__init__":
         depth += 1
     return str(path.parents[depth])
+
+
+@cache
+def file_hash(path: Path, version: object) -> str:
+    """Hash a file of any size as `data_hash` does, but block by block. Raises OSError.
+
+    The file is read once for each `version`, such as its size and time of change.
+    """
+    digest = sha256()
+    with path.open("rb") as file:
+        # A block ends with a line, so that it does not split a CRLF.
+        while block := file.read(BLOCK_BYTES) + file.readline(BLOCK_BYTES):
+            digest.update(block if b"\0" in block else block.replace(b"\r\n", b"\n"))
+    return digest.hexdigest()
 
 
 def omitted_hash(path: Path) -> str:

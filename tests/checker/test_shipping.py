@@ -310,6 +310,6 @@ def test_a_file_that_is_too_large_to_ship_is_known_by_its_content(tmp_path, monk
         return bundle.BundleBuilder([], ["big.csv"]).build().digest
 
     monkeypatch.setattr(bundle, "MAX_DATA_BYTES", 1)
-    monkeypatch.setattr("roamcheck.nodes.support.hashing.BLOCK_BYTES", 4)
+    monkeypatch.setattr(bundle, "BLOCK_BYTES", 4)
     original = digest("original", b"1,2\n3,4\n")
     assert digest("clone", b"1,2\r\n3,4\r\n") == original != digest("edit", b"1,2\n3,5\n")

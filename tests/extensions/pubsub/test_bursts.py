@@ -71,8 +71,10 @@ def test_a_trace_replays_with_its_wider_bounds(tmp_path):
 @pytest.mark.slow
 def test_a_hunt_and_a_report_name_a_far_limit(tmp_path):
     target = f"{FILE}:one_seat_ok"
-    found = hunt(target, nodes=2, examples=5, workers=1).to_json()
-    roamcheck("sweep", target, "--nodes=2", "--seeds=5", "--master=none", "--out", tmp_path)
+    # The model is correct for only one subscriber.
+    found = hunt(target, nodes=2, examples=5, workers=1, params={"subscribers": 1}).to_json()
+    options = "--nodes=2", "--seeds=5", "--set=subscribers=1", "--master=none"
+    roamcheck("sweep", target, *options, "--out", tmp_path)
     [swept] = json.loads(roamcheck("report", tmp_path, "--json", "-").stdout)["hunts"]
     assert [each["kind"] for each in found["unreached"]] == ["limit", "limit"]
     assert swept["unreached"] == found["unreached"]
